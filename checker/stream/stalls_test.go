@@ -21,12 +21,12 @@ func TestConsumerThatNeverReceivesTheLastMessageIsReportedAsStalled(t *testing.T
 		// marker).
 		addOps func(*streamHistory)
 	}{
-		{"lag", "", 40_000, func(s *streamHistory) { s.consume(40_019, 2, 2, 2, 3, 99) }},
-		{"empty batches", "stalled consumer", 40_000, func(s *streamHistory) { s.consume(40_019, 2) }},
-		{"errors", "stalled consumer", 40_000, fail("cursor is broken")},
-		{"a broken client", "undecided", 40_000, fail("the client program exited")},
-		{"a short wait", "undecided", 5000, func(s *streamHistory) { s.consume(5019, 2) }},
-		{"not asked", "", 21, func(*streamHistory) {}},
+		{"consumer is slow but catches up", "", 40_000, func(s *streamHistory) { s.consume(40_019, 2, 2, 2, 3, 99) }},
+		{"consumer gets only empty batches", "stalled consumer", 40_000, func(s *streamHistory) { s.consume(40_019, 2) }},
+		{"consumer gets only errors", "stalled consumer", 40_000, fail("cursor is broken")},
+		{"client program exited", "undecided", 40_000, fail("the client program exited")},
+		{"consumer waited too briefly to prove a stall", "undecided", 5000, func(s *streamHistory) { s.consume(5019, 2) }},
+		{"consumer sent no request after the last message", "", 21, func(*streamHistory) {}},
 	} {
 		var s streamHistory
 		s.publish(10, 1, history.OK, 1)

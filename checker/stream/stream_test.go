@@ -48,7 +48,7 @@ func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing
 		name, want string
 		addOps     func(s *streamHistory) // adds the operations after v1 and v2 were acknowledged at offsets 1 and 2
 	}{
-		{"all there", "", func(s *streamHistory) {
+		{"all messages are delivered", "", func(s *streamHistory) {
 			s.consume(30, 0, 1, 1)
 			s.consume(40, 2, 2, 2)
 			s.finalRead(90, 9, 1, 1, 2, 2)
@@ -58,19 +58,19 @@ func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing
 			s.publish(6, 4, history.Unknown, 0)
 			s.finalRead(90, 9, 1, 1, 2, 2, 3, 4)
 		}},
-		{"the write before the load", "", func(s *streamHistory) {
+		{"preloaded message", "", func(s *streamHistory) {
 			s.publish(0, 3, history.OK, 0).Phase = history.Preload
 			s.finalRead(90, 9, 0, 3, 1, 1, 2, 2)
 		}},
-		{"a hole", "lost message", func(s *streamHistory) { s.finalRead(90, 9, 2, 2) }},
-		{"one replica has a hole", "lost message", func(s *streamHistory) {
+		{"final read lacks a message", "lost message", func(s *streamHistory) { s.finalRead(90, 9, 2, 2) }},
+		{"one of two final reads lacks a message", "lost message", func(s *streamHistory) {
 			s.finalRead(90, 9, 1, 1, 2, 2)
 			s.publish(90, 99, history.OK, 10).Phase = history.Final
 			s.consume(92, 0, 2, 2, 9, history.Preloaded, 10, 99).Phase = history.Final
 			(*s)[4].Client, (*s)[5].Client = 1, 1
 		}},
 		{"an empty stream", "lost message, reused offset", func(s *streamHistory) { s.finalRead(90, 1) }},
-		{"delivered, then gone", "lost message", func(s *streamHistory) {
+		{"delivered message is missing from the final read", "lost message", func(s *streamHistory) {
 			s.publish(30, 3, history.Unknown, 0)
 			s.consume(40, 3, 3, 3)
 			s.finalRead(90, 9, 1, 1, 2, 2)
@@ -80,7 +80,7 @@ func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing
 			s.finalRead(90, 9, 1, 1, 2, 2)
 			s.consume(95, 3, 3, 3, 9, history.Preloaded)
 		}},
-		{"the marker never arrives", "undecided, stalled consumer", func(s *streamHistory) {
+		{"final read never reaches the last message", "undecided, stalled consumer", func(s *streamHistory) {
 			s.publish(90, 99, history.OK, 3).Phase = history.Final
 			s.consume(92, 0, 1, 1).Phase = history.Final
 			s.consume(40_000, 2).Phase = history.Final
@@ -101,33 +101,33 @@ func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing
 			s.consume(30, 0, 1, 1, 3, 3)
 			s.finalRead(90, 9, 1, 1, 2, 2, 3, 3)
 		}},
-		{"a consumer skips", "skipped message", func(s *streamHistory) {
+		{"a consumer skips the first message", "skipped message", func(s *streamHistory) {
 			s.consume(30, 0, 2, 2)
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
-		{"stored twice", "duplicate message", func(s *streamHistory) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 1) }},
+		{"message is stored at two offsets", "duplicate message", func(s *streamHistory) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 1) }},
 		{"delivered twice", "duplicate delivery", func(s *streamHistory) {
 			s.consume(30, 0, 1, 1)
 			s.consume(40, 2, 1, 1, 2, 2)
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
 		{"a batch out of order", "reordered delivery", func(s *streamHistory) { s.finalRead(90, 9, 2, 2, 1, 1) }},
-		{"swapped", "changed offset", func(s *streamHistory) { s.finalRead(90, 9, 1, 2, 2, 1) }},
-		{"an offset falls", "reordered message", func(s *streamHistory) {
+		{"two messages swap offsets", "changed offset", func(s *streamHistory) { s.finalRead(90, 9, 1, 2, 2, 1) }},
+		{"later publish gets a lower offset", "reordered message", func(s *streamHistory) {
 			s.publish(30, 3, history.OK, 0)
 			s.finalRead(90, 9, 0, 3, 1, 1, 2, 2)
 		}},
-		{"refused", "refused message", func(s *streamHistory) {
+		{"message is delivered although its publish failed", "refused message", func(s *streamHistory) {
 			s.publish(30, 3, history.Fail, 0)
 			s.finalRead(90, 9, 1, 1, 2, 2, 3, 3)
 		}},
 		{"never published", "phantom message", func(s *streamHistory) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 7) }},
-		{"damaged", "phantom message", func(s *streamHistory) { s.finalRead(90, 9, 1, 1, 2, 2, 3, -1) }},
-		{"from the future", "phantom message", func(s *streamHistory) {
+		{"delivered value is corrupted", "phantom message", func(s *streamHistory) { s.finalRead(90, 9, 1, 1, 2, 2, 3, -1) }},
+		{"message is delivered before its publish", "phantom message", func(s *streamHistory) {
 			s.consume(12, 0, 1, 1, 2, 2)
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
-		{"a client that returns no list", "undecided", func(s *streamHistory) {
+		{"consume reply has no message list", "undecided", func(s *streamHistory) {
 			checktest.Add(s, Consume, 30, 31, history.OK, Fetch{}, nil)
 			s.finalRead(90, 9)
 		}},
