@@ -10,6 +10,7 @@ import (
 	"brownout/internal/history"
 )
 
+// A databaseState maps each key to its list.
 type database map[string][]int64
 
 // executionExists reports whether the transactions in rest can run at the given level. It tries every commit order and
@@ -76,7 +77,7 @@ func corrupt(r *rand.Rand, all []Transaction) {
 	}
 }
 
-// orderKnown reports whether at most one transaction has an unread append to each key.
+// isAppendOrderKnown reports whether at most one transaction has an unread append to each key.
 func orderKnown(all []Transaction) bool {
 	read := map[int64]bool{}
 	for _, t := range all {
@@ -101,8 +102,8 @@ func orderKnown(all []Transaction) bool {
 	return true
 }
 
-// compareWithBruteForce compares the checker with brute force on one random history, and returns the history's
-// strongest level.
+// compareWithBruteForce compares the checker with brute force on one random history, and returns the strongest
+// isolation level that the history satisfies.
 func compareWithBruteForce(t *testing.T, seed uint64) string {
 	r := rand.New(rand.NewPCG(seed, 2))
 	n := 2 + r.IntN(4)

@@ -10,20 +10,20 @@ import (
 
 // A cycleSearch finds the dependency cycles that one isolation level forbids.
 //
-// It searches over states rather than nodes. A state is 2*node, plus 1 if the next edge must not be an rw edge.
-// Snapshot isolation allows exactly the cycles with two consecutive rw edges, so at that level an rw edge leads to an
-// odd state. The other levels use only the even states.
+// It searches over states rather than nodes. A state is 2*node, plus 1 if the next edge must not be a read-write (rw)
+// edge. Snapshot isolation allows exactly the cycles with two consecutive rw edges, so at that level an rw edge leads
+// to an odd state. The other levels use only the even states.
 type cycleSearch struct {
 	*analysis
 	maxKind      edgeKind // the search follows edges of this kind and of all lower kinds
-	noAdjacentRW bool     // set if an rw edge must not follow another rw edge
+	noAdjacentRW bool     // set if a read-write edge must not follow another read-write edge
 
 	candidates []bool // marks the nodes in a cycle at the previous, stronger level; nil at first
-	// component holds each state's strongly connected component: a negative ID if the component has a cycle, acyclic if
-	// it has none, or 0 if the state was not visited.
+	// component holds each state's strongly connected component: a negative ID if the component has a cycle,
+	// acyclicComponent if it has no cycle, or 0 if the state was not visited.
 	component []int32
 
-	visited       []int32 // by state: the round of the last breadth-first search that reached it
+	visited       []int32 // for each state, the number of the last breadth-first search that reached it
 	round         int32
 	queue         []queueEntry
 	edgesExamined int // the number of edges that the breadth-first searches have examined
@@ -48,7 +48,7 @@ func (a *analysis) findCycles(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// follow returns the state that edge e leads to from state, or none if the search must not follow the edge.
+// followEdge returns the state that edge e leads to from state, or noIndex if the search must not follow the edge.
 func (s *cycleSearch) follow(state int32, e edge) int32 {
 	switch {
 	case s.candidates != nil && !s.candidates[e.to]:
@@ -58,7 +58,7 @@ func (s *cycleSearch) follow(state int32, e edge) int32 {
 	case e.kind > s.maxKind, e.kind == rw && state&1 == 1:
 		return none
 	case s.maxKind == ww && !s.txns[e.to].ok:
-		// if dirty reads are allowed, a read does not prove that its writer committed
+		// If dirty reads are allowed, a read does not prove that its writer committed.
 		return none
 	case e.kind == rw && s.noAdjacentRW:
 		return 2*e.to + 1
@@ -120,9 +120,9 @@ func (s *cycleSearch) findComponents() (cyclic bool) {
 	return cyclic
 }
 
-// findShortCycles records the shortest cycle through each transaction of a cyclic component. The first search has no
-// length limit, so the verdict is certain. The later searches only look for clearer examples, and their total work is
-// linear in the size of the graph.
+// findShortCycles records the shortest cycle through each transaction of a strongly connected component that has a
+// cycle. The first search has no length limit, so the verdict is certain. The later searches only look for clearer
+// examples, and their total work is linear in the size of the graph.
 func (s *cycleSearch) findShortCycles() {
 	const (
 		shortLength = 4       // a cycle length in transactions; every named anomaly has an example this short
@@ -153,13 +153,13 @@ func (s *cycleSearch) findShortCycles() {
 
 // A queueEntry is a state that the breadth-first search has reached.
 type queueEntry struct {
-	state, parent int32 // parent is the index in the queue of the entry that this one was reached from
+	state, parent int32 // parent is the index in the queue of the entry from which this entry was reached
 	length        int32 // the number of transactions on the path, including both ends
 	via           edge
 }
 
-// shortestCycle returns a short cycle of at most limit transactions through start, or nil. The search begins at start's
-// even state.
+// shortestCycle returns a short cycle of at most limit transactions through start, or nil. The search begins in the
+// state of start that allows any kind of edge to follow.
 func (s *cycleSearch) shortestCycle(start int32, limit int) []edge {
 	s.round++
 	s.queue = append(s.queue[:0], queueEntry{state: 2 * start, length: 1})
@@ -175,8 +175,8 @@ func (s *cycleSearch) shortestCycle(start int32, limit int) []edge {
 			if to == 2*start {
 				return s.traceCycle(i, e)
 			}
-			// A shortest cycle has at most one real-time edge. The endedBefore test above finds that edge when the
-			// search starts at its target.
+			// A shortest cycle has at most one real-time edge. The committedBefore test above finds that edge when the
+			// search starts at the edge's target.
 			if to == none || (e.kind == realtime && limit != math.MaxInt) {
 				continue
 			}
@@ -193,12 +193,14 @@ func (s *cycleSearch) shortestCycle(start int32, limit int) []edge {
 	return nil
 }
 
+// committedBefore reports whether node is a transaction that committed before transaction txn began. It returns false
+// if the timestamps do not show real-time order.
 func (s *cycleSearch) endedBefore(node, txn int32) bool {
 	return !s.opt.NoRealTime && int(node) < len(s.txns) && s.txns[node].ok && s.txns[node].ret < s.txns[txn].call
 }
 
 // traceCycle returns the cycle that consists of the path to queue entry i and the closing edge. Paths through junctions
-// are collapsed into single edges.
+// (the graph's auxiliary nodes) are collapsed into single edges.
 func (s *cycleSearch) traceCycle(i int32, closing edge) []edge {
 	cycle := append(make([]edge, 0, s.queue[i].length), closing)
 	for ; i > 0; i = s.queue[i].parent {
@@ -225,8 +227,8 @@ func (s *cycleSearch) traceCycle(i int32, closing edge) []edge {
 	return cycle
 }
 
-// withoutRepeats shortens a cycle that visits a transaction in both of its states. The cycle splits into two at that
-// transaction, and at most one of the two has two consecutive rw edges.
+// withoutRepeatedTransactions shortens a cycle that visits a transaction twice. The cycle splits into two cycles at
+// that transaction, and at most one of them has two consecutive read-write edges.
 func withoutRepeats(cycle []edge) []edge {
 	position := map[int32]int{}
 	for j, e := range cycle {

@@ -10,9 +10,10 @@ import (
 // A lossCheck compares the appends of committed transactions with the final reads. A transaction with an unknown
 // outcome counts as committed once a read has returned one of its appends.
 type lossCheck struct {
-	statuses   []commitStatus     // indexed by transaction
-	sightings  map[int32]sighting // for transactions with an unknown outcome: a read of one of their appends
-	unreadKeys int                // the number of keys with appends that no final read covers
+	statuses []commitStatus // for each transaction, whether the final reads contain its appends
+	// observedAppends maps a transaction with an unknown outcome to a read of one of its appends.
+	sightings  map[int32]sighting
+	unreadKeys int // the number of keys with appends that no final read covers
 
 	// These fields describe the earliest loss. key is nil if there is no loss.
 	key         *key
@@ -20,14 +21,15 @@ type lossCheck struct {
 	at          int64
 }
 
-// A sighting is a read that returned an append.
+// An observedAppend is an append to a key, together with a read that returned it.
 type sighting struct {
 	key         *key
 	write, read access
 }
 
-// recordSightings finds the transactions with an unknown outcome whose appends to key k were read. At read uncommitted,
-// an ordinary read may return an append that is rolled back later, so only final reads count at that level.
+// recordObservedAppends finds the transactions with an unknown outcome whose appends to key k were read. At read
+// uncommitted, an ordinary read may return an append that is rolled back later, so only final reads count at that
+// level.
 func (a *analysis) recordSightings(k *key) {
 	dirty := !slices.ContainsFunc(a.opt.Levels, func(l Level) bool { return l != ReadUncommitted })
 	for _, read := range k.accesses {
@@ -43,6 +45,8 @@ func (a *analysis) recordSightings(k *key) {
 	}
 }
 
+// recordObservedAppend records that read returned the last value of version v, if the transaction that appended the
+// value has an unknown outcome.
 func (a *analysis) recordSighting(k *key, v *version, read access) {
 	if v.write == none {
 		return
@@ -172,7 +176,7 @@ func (a *analysis) explainLoss() checker.Conflict {
 	return c
 }
 
-// commitBasis returns a phrase for messages about how the transactions are known to have committed.
+// describeCommitEvidence returns a phrase for messages about how the transactions are known to have committed.
 func (l *lossCheck) commitBasis() string {
 	if len(l.sightings) > 0 {
 		return "acknowledged or observed"

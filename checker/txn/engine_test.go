@@ -8,8 +8,8 @@ import (
 	"brownout/checker"
 )
 
-// An engine simulates a database that provides exactly one isolation level. Writers lock their keys, and abort if a key
-// is already locked.
+// A simulatedDatabase is a database that provides exactly one isolation level. Writers lock their keys, and abort if a
+// key is already locked.
 type engine struct {
 	level   Level
 	random  *rand.Rand
@@ -24,9 +24,10 @@ type simulatedList struct {
 	values  []int64
 	times   []int64 // the commit time of each value
 	owner   *session
-	pending []int64 // the owner's uncommitted appends
+	pending []int64 // the uncommitted appends of the transaction that holds the lock
 }
 
+// A runningTransaction is a transaction in progress in a simulatedDatabase.
 type session struct {
 	Transaction
 	lists    []*simulatedList // the list that each step uses
@@ -34,8 +35,8 @@ type session struct {
 	snapshot int64
 }
 
-// simulate returns n transactions of the given number of clients, followed by final reads. A key is replaced by a new
-// one after 32 appends.
+// simulateHistory returns n transactions of the given number of clients, followed by final reads. A key is replaced by
+// a new key after 32 appends.
 func simulate(level Level, seed uint64, n, clients, keys int) []Transaction {
 	e := &engine{level: level, random: rand.New(rand.NewPCG(seed, 1)), active: make([]*simulatedList, keys)}
 	sessions := make([]*session, clients)

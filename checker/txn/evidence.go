@@ -10,14 +10,14 @@ import (
 	"brownout/checker/internal/anomaly"
 )
 
-// A keyUser is a committed transaction that accessed the key being analyzed.
+// A keyAccessor is a committed transaction that accessed the key being analyzed.
 type keyUser struct {
 	*transaction
 	writes bool
 }
 
-// markOverlaps marks the committed transactions that accessed key k concurrently with another, where at least one of
-// the two appended.
+// markOverlaps marks the committed transactions that accessed key k concurrently with another transaction, where at
+// least one of the two appended.
 func (a *analysis) markOverlaps(k *key) {
 	users := a.users[:0]
 	for own := range k.byTransaction {
@@ -45,7 +45,7 @@ func (a *analysis) markOverlaps(k *key) {
 	}
 }
 
-// evidence counts the transactions that could have been part of an anomaly.
+// An isolationEvidence counts the transactions that could have been part of an anomaly.
 type evidence struct {
 	checker.Evidence
 	text    string

@@ -12,7 +12,7 @@ import (
 	"brownout/checker"
 )
 
-// maxEdges is the maximum number of a cycle's dependencies that are explained.
+// maxExplainedEdges is the maximum number of a cycle's dependencies that are explained.
 const maxEdges = 24
 
 func (a *analysis) txnName(txn int32) string { return fmt.Sprint("T", a.txns[txn].id) }
@@ -33,7 +33,8 @@ func (k *key) String() string {
 	return k.name
 }
 
-// formatList formats the list of version at. A long list is abbreviated to its end and the relevant values.
+// formatList formats the list of the version with index at. A long list is abbreviated to its end and the relevant
+// values.
 func (a *analysis) formatList(k *key, at int32, relevant ...int64) string {
 	const maxUnabridged, tailLength, maxShown = 5, 2, 12
 	var words []string
@@ -98,10 +99,14 @@ func (a *analysis) recordAnomaly(c anomalyClass, steps []access, explain func() 
 	a.recordExample(e)
 }
 
+// recordAccessAnomaly records an anomaly of class c that the given accesses to key k prove. format has one %s for each
+// access.
 func (a *analysis) recordSteps(c anomalyClass, k *key, format string, steps ...access) {
 	a.recordAnomaly(c, steps, func() checker.Conflict { return a.explainSteps(k, format, steps) })
 }
 
+// recordDivergentReads records an anomaly in which two reads of key k share a prefix, and then continue with the
+// different versions x and y.
 func (a *analysis) recordFork(anomaly anomalyClass, k *key, x, y *version) {
 	reads := []access{k.accesses[x.reader], k.accesses[y.reader]}
 	a.recordAnomaly(anomaly, reads, func() checker.Conflict {
@@ -135,6 +140,7 @@ func (a *analysis) explainUndoneCommit(k *key, v *version) string {
 		"commit that a crash or a failover then undid", a.txnName(writer), a.formatValue(v.value), a.txnName(first.txn))
 }
 
+// recordUnwrittenValue records that a read returned the last value of version v, which no transaction appended.
 func (a *analysis) recordUnwritten(k *key, v *version) {
 	reads := []access{k.accesses[v.reader]}
 	a.recordAnomaly(unwrittenValue, reads, func() checker.Conflict {
@@ -198,14 +204,16 @@ func (a *analysis) describeEdge(e edge) string {
 			}
 		}
 	}
-	// no specific reason is found if the key's reads are incompatible
+	// If the key's reads disagree on the order of its appends, the loop above may find no specific reason.
 	return fmt.Sprintf("%s used %s before %s did", a.txnName(e.from), k, second)
 }
 
+// appendedBefore reports whether append x precedes append y: x was read, and y was either never read or read after x.
 func (k *key) appendedBefore(x, y access) bool {
 	return x.version != none && (y.version == none || k.contains(y.version, x.value))
 }
 
+// versionContains reports whether the list of the version with index at contains value.
 func (k *key) contains(at int32, value int64) bool {
 	for v := range k.backwards(at) {
 		if v.value == value {
@@ -215,7 +223,7 @@ func (k *key) contains(at int32, value int64) bool {
 	return false
 }
 
-// stepsOf returns descriptions of a transaction's steps on all keys, in their original order.
+// describeSteps returns descriptions of a transaction's steps on all keys, in their original order.
 func (a *analysis) stepsOf(txn int32) (steps []string) {
 	texts := map[int32]string{}
 	for _, k := range a.keys {

@@ -32,7 +32,8 @@ var (
 	lostUpdate        = anomalyClass{"lost update", "G-single", SnapshotIsolation}
 )
 
-// An example is the clearest anomaly found of one class: the smallest, and the earliest among equals.
+// An anomalyExample is the clearest anomaly found of one class: the smallest, and the earliest if several are equally
+// small.
 type example struct {
 	anomalyClass
 	size    int
@@ -52,9 +53,9 @@ type analysis struct {
 	users           []keyUser
 }
 
-// Findings returns a finding for each level, and one for durability if there are final reads. A finding of lost commits
-// comes first, because lost commits also look like isolation anomalies. If a value was appended to a key twice,
-// Findings returns a [*checker.InvalidError].
+// Findings returns a finding for each isolation level, and a finding for durability if there are final reads. A finding
+// of lost commits comes first, because lost commits also look like isolation anomalies. If a value was appended to a
+// key twice, Findings returns a [*checker.InvalidError].
 func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checker.Finding, _ error) {
 	for _, level := range c.opt.Levels {
 		if levelRank(level) < 0 {

@@ -9,7 +9,7 @@ func (a *analysis) checkForks(k *key) {
 	if k.forks == nil {
 		return
 	}
-	// by version: set if a read returned it, not counting the reader's own latest appends
+	// shared is set for each version that a read returned, not counting the reader's own latest appends.
 	shared := make([]bool, len(k.versions))
 	for _, read := range k.accesses {
 		if read.write {
@@ -24,12 +24,13 @@ func (a *analysis) checkForks(k *key) {
 		}
 	}
 	for _, parent := range k.versions {
-		var first *version // the first child that buffered appends do not explain
+		var first *version // the first child version that buffered appends do not explain
 		for at := parent.child; at != 0; at = k.versions[at].sibling {
 			v := &k.versions[at]
 			switch {
 			case !shared[at]:
-				a.txns[k.writer(at)].hasDependency = true // the writer's read could have shown the other append
+				// The writer counts as evidence, because its read could have shown the other append.
+				a.txns[k.writer(at)].hasDependency = true
 				other := parent.child
 				if other == at {
 					other = v.sibling

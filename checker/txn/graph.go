@@ -6,30 +6,32 @@ import (
 	"slices"
 )
 
-// An edgeKind is the reason why one transaction precedes another. A cycle of lower kinds violates more levels.
+// An edgeKind is the reason why one transaction precedes another. The lower the kinds in a cycle are, the more
+// isolation levels the cycle violates.
 type edgeKind uint8
 
 const (
-	ww           edgeKind = iota // the second transaction appended after the first
-	wr                           // the second transaction read the first one's append
-	rw                           // the first transaction read a list without the second one's append
+	ww           edgeKind = iota // ww: the second transaction appended after the first
+	wr                           // wr: the second transaction read the first one's append
+	rw                           // rw: the first transaction read a list without the second one's append
 	realtime                     // the first transaction committed before the second began
-	fromJunction                 // an edge that leaves a junction, and continues the edge that entered it
+	fromJunction                 // leaves an auxiliary node (a junction), and continues the edge that entered it
 )
 
 func (k edgeKind) String() string { return [...]string{"ww", "wr", "rw", "realtime", "onward"}[k] }
 
+// An edge is a dependency between two nodes of the graph: from must precede to.
 type edge struct {
 	from, to int32
-	key      int32 // the index of the key that causes the dependency; none for realtime
+	key      int32 // the index of the key that causes the dependency; noIndex for a real-time edge
 	kind     edgeKind
 }
 
-// A graph is the dependency graph. Its first nodes are the transactions. The other nodes are junctions: auxiliary nodes
-// that connect m transactions to n others with m+n edges instead of m*n. No path leads from a transaction back to
-// itself through junctions alone.
+// A dependencyGraph records which transactions must precede which. Its first nodes are the transactions. The other
+// nodes are junctions: auxiliary nodes that connect m transactions to n others with m+n edges instead of m*n. No path
+// leads from a transaction back to itself through junctions alone.
 type graph struct {
-	head     []int32                  // by node: the number of its most recently added outgoing edge, or 0
+	head     []int32                  // for each node, the number of its most recently added outgoing edge, or 0
 	numEdges int32                    // the number of edges, which are numbered from 1
 	chunks   []*[chunkSize]edgeRecord // edge storage; a single growing slice would be copied many times
 }
@@ -53,6 +55,7 @@ func (g *graph) add(e edge) {
 
 func (g *graph) record(n int32) *edgeRecord { return &g.chunks[n/chunkSize][n%chunkSize] }
 
+// addJunction adds an auxiliary node that is not a transaction, and returns its index.
 func (g *graph) addJunction() int32 {
 	g.head = append(g.head, 0)
 	return int32(len(g.head)) - 1
@@ -87,7 +90,7 @@ func (a *analysis) addDependency(from, to int32, k *key, reason edgeKind) {
 }
 
 // addDependencies adds the edges that key k causes. If the reads disagree on the order of its appends, the order in the
-// longest read is used, and no rw edges are added.
+// longest read is used, and no read-write edges are added.
 func (a *analysis) addDependencies(k *key, ordered bool) {
 	var longest int32
 	for at, v := range k.versions {
@@ -135,8 +138,8 @@ func (a *analysis) addUnreadAppends(k *key, last int32) {
 			readers = append(readers, t)
 		}
 	}
-	// A junction would connect a transaction that both reads and appends to itself. Two such transactions already
-	// violate snapshot isolation, so direct edges from one of them are enough.
+	// An auxiliary node (junction) would connect a transaction that both reads and appends to itself. Two such
+	// transactions already violate snapshot isolation, so direct edges from one of them are enough.
 	if both != nil {
 		for _, w := range writers {
 			a.addDependency(both[0], w, k, rw)
@@ -158,8 +161,8 @@ func (a *analysis) addUnreadAppends(k *key, last int32) {
 	}
 }
 
-// addRealTime links each commit to the transactions that began after it, through a chain of junctions in time order.
-// Commits share a junction if no transaction began between them.
+// addRealTimeEdges links each commit to the transactions that began after it, through a chain of auxiliary nodes
+// (junctions) in time order. Commits share a junction if no transaction began between them.
 func (a *analysis) addRealTime() {
 	calls := make([]int32, 0, len(a.txns))
 	commits := make([]int32, 0, len(a.txns))

@@ -6,33 +6,37 @@ import (
 	"slices"
 )
 
-// A key holds every access to one list. The lists that were read form a tree of versions, so a read takes constant
-// space. At snapshot isolation and above, the tree is a single path.
+// A keyHistory holds every access to the list of one key. The lists that were read form a tree of versions, so a read
+// takes constant space. At snapshot isolation and above, the tree is a single path.
 type key struct {
 	name     string
 	index    int32
-	accesses []access       // sorted by transaction, then by step
-	versions []version      // index 0 is the empty list; a parent precedes its children
+	accesses []access       // the reads and appends, sorted by transaction and then by step
+	versions []version      // the tree of versions; index 0 is the empty list, and a parent precedes its children
 	forks    map[fork]int32 // each version's children, except for its first child
 }
 
-// An access is one read or append of a key. Reads are kept only for committed transactions.
+// A keyAccess is one read or append of a key. Reads are kept only for committed transactions.
 type access struct {
 	value     int64 // the appended value; unused for a read
 	txn, step int32
-	version   int32 // the version that a read returned; for an append, one that ends in its value, or none
-	write     bool
+	// version is the index of the version that a read returned. For an append, it is a version that ends in the
+	// appended value, or noIndex if no read returned the value.
+	version int32
+	write   bool
 }
 
-// A version is a list that was read, or a prefix of one. It consists of its parent's list and one more value.
+// A listVersion is a list that was read, or a prefix of such a list. It consists of its parent's list and one more
+// value.
 type version struct {
 	value                  int64
-	parent, child, sibling int32 // indexes into key.versions; 0 means no child or no sibling
+	parent, child, sibling int32 // indexes into keyHistory.versions; 0 means no child or no sibling
 	length                 int32
-	write                  int32 // the index of the access that appended the value, or none
+	write                  int32 // the index of the access that appended the value, or noIndex
 	reader                 int32 // the index of a read that returned this list or an extension of it
 }
 
+// A childKey identifies a version by its parent version and by the value that it adds.
 type fork struct {
 	parent int32
 	value  int64
@@ -54,6 +58,7 @@ func (k *key) intern(list []int64) (at int32) {
 	return at
 }
 
+// addChildVersion adds the version that consists of the parent's list and value, and returns its index.
 func (k *key) extend(parent int32, value int64) int32 {
 	at := int32(len(k.versions))
 	v := version{
@@ -74,7 +79,7 @@ func (k *key) extend(parent int32, value int64) int32 {
 	return at
 }
 
-// walk visits the versions depth first, except the empty list.
+// walkVersions visits the versions depth first, except the empty list.
 func (k *key) walk(enter, leave func(*version)) {
 	for at := k.versions[0].child; at != 0; {
 		enter(&k.versions[at])
@@ -88,7 +93,7 @@ func (k *key) walk(enter, leave func(*version)) {
 	}
 }
 
-// backwards yields version at and then its ancestors, except the empty list.
+// versionsBackward yields the version with index at and then its ancestors, except the empty list.
 func (k *key) backwards(at int32) iter.Seq[*version] {
 	return func(yield func(*version) bool) {
 		for v := at; v != 0 && yield(&k.versions[v]); {
@@ -97,7 +102,7 @@ func (k *key) backwards(at int32) iter.Seq[*version] {
 	}
 }
 
-// writer returns the transaction that appended a version's last value, or none.
+// writerTxn returns the transaction that appended a version's last value, or noIndex.
 func (k *key) writer(at int32) int32 {
 	if w := k.versions[at].write; w != none {
 		return k.accesses[w].txn
@@ -105,7 +110,7 @@ func (k *key) writer(at int32) int32 {
 	return none
 }
 
-// byTransaction yields the accesses of each transaction.
+// accessesByTransaction yields the key's accesses, grouped by transaction.
 func (k *key) byTransaction(yield func([]access) bool) {
 	for rest := k.accesses; len(rest) > 0; {
 		n := 1
@@ -128,7 +133,7 @@ func (k *key) accessesOf(txn int32) []access {
 }
 
 // adjacentAppend returns the index of the same transaction's next append after access i, or of its previous append if
-// direction is -1. It returns none if there is no such append.
+// direction is -1. It returns noIndex if there is no such append.
 func (k *key) adjacentAppend(i, direction int32) int32 {
 	for j := i + direction; j >= 0 && int(j) < len(k.accesses); j += direction {
 		if k.accesses[j].txn != k.accesses[i].txn {

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// Kinds of operation. docs/write/workloads.md describes them.
+// These are the kinds of transaction operations. docs/write/workloads.md describes them.
 const (
 	Transact = history.Transact
 	Query    = history.Query
@@ -41,7 +41,7 @@ func (c *Checker) Add(op *checker.Operation) {
 	})
 }
 
-// A decoder parses transaction payloads into buffers that it reuses.
+// A payloadDecoder parses transaction payloads into buffers that it reuses.
 type decoder struct {
 	steps  []Step
 	values []int64

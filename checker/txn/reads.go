@@ -63,7 +63,7 @@ func (a *analysis) checkVersions(k *key) (ordered bool) {
 		ordered = false
 		a.recordSteps(c, k, format, steps...)
 	}
-	inList := a.zeros(len(k.accesses)) // by access: how often the append occurs in the current list
+	inList := a.zeros(len(k.accesses)) // for each append, how often its value occurs in the current list
 	k.walk(func(v *version) {
 		read := k.accesses[v.reader]
 		if v.write == none {
@@ -94,7 +94,7 @@ func (a *analysis) checkVersions(k *key) (ordered bool) {
 func (a *analysis) checkReads(k *key, ordered bool) {
 	for own := range k.byTransaction {
 		previous := none // the index of the transaction's previous read
-		longest := none  // the index of its longest read so far
+		longest := none  // the index of the transaction's longest read so far
 		for i, s := range own {
 			if s.write {
 				if longest != none && k.readContains(own[longest], s, ordered) {
@@ -142,10 +142,11 @@ func (a *analysis) withoutOwnAppends(k *key, read access, appends []access) (at 
 	return at, true
 }
 
-// checkUpdates finds two transactions that read the same version and then appended. Either order of their appends
-// closes a cycle with one rw dependency, so the order need not be known.
+// checkLostUpdates finds two transactions that read the same version and then appended. Either order of their appends
+// closes a cycle with one read-write dependency, so the order need not be known.
 func (a *analysis) checkUpdates(k *key, ordered bool) {
-	updater := a.zeros(len(k.versions)) // by version: 1 + the first transaction that read it and then appended
+	// updater holds, for each version, 1 + the index of the first transaction that read it and then appended.
+	updater := a.zeros(len(k.versions))
 	for own := range k.byTransaction {
 		i := slices.IndexFunc(own, isWrite)
 		if i <= 0 {

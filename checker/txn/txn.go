@@ -23,7 +23,7 @@ type Options struct {
 	Levels []Level // the levels to check, with one finding each; the default is Serializable
 	// Durability adds the finding [checker.Durable] even if the history has no final reads.
 	Durability bool
-	// NeedOverlap counts a conflict as evidence only if its transactions ran at the same time.
+	// NeedOverlap counts two transactions that conflict on a key as evidence only if they ran at the same time.
 	NeedOverlap bool
 	// NoRealTime declares that the timestamps do not show whether one transaction ended before another began.
 	NoRealTime bool
@@ -35,18 +35,19 @@ type Options struct {
 type Transaction struct {
 	ID           int64
 	Call, Return int64
-	Outcome      checker.Outcome // an abort is OutcomeFail
+	Outcome      checker.Outcome // the result of the commit; an abort is OutcomeFail
 	Node         string          // the node that served the transaction; optional
-	Final        bool            // set if it began after all faults had healed, and so must see every earlier commit
-	Steps        []Step
+	// set if the transaction began after all faults had healed, and so must see every earlier commit
+	Final bool
+	Steps []Step
 }
 
 // A Step appends Value to the list of Key, or reads List from it. Lists start empty.
 type Step struct {
 	Key    string
 	Append bool
-	Value  int64   // must be unique among the appends to the key
-	List   []int64 // ignored unless the transaction's outcome is OK
+	Value  int64   // the value to append, which must be unique among the appends to the key
+	List   []int64 // the list that was read; ignored unless the transaction's outcome is OK
 }
 
 // Check checks a history and returns its findings. The transactions may be in any order.
@@ -70,17 +71,17 @@ type Checker struct {
 	lastError string
 }
 
-// none stands for a missing index.
+// noIndex stands for a missing index.
 const none = -1
 
 // A transaction is the compact form of a [Transaction]. Its steps are stored with the keys.
 type transaction struct {
 	id, call, ret int64
-	node          unique.Handle[string] // the zero value if the node is unknown
+	node          unique.Handle[string] // the node that served the transaction, or the zero value if that is unknown
 	ok, failed    bool                  // both are false if the outcome is unknown
 	final         bool
-	// hasDependency is set if the transaction has a dependency on another. overlaps is set if it ran concurrently with
-	// a conflicting commit.
+	// hasDependency is set if the transaction has a dependency on another transaction. overlapsConflict is set if it
+	// ran concurrently with a conflicting commit.
 	hasDependency, overlaps bool
 }
 

@@ -23,7 +23,7 @@ func parseScript(text string) (all []Transaction) {
 			t := Transaction{ID: int64(len(all) + 1), Call: int64(10 * round), Return: int64(10*round + 5), Outcome: "ok"}
 			for word := range strings.FieldsSeq(one) {
 				var values []int64
-				// fails for words that are not steps, which have no values
+				// Unmarshal fails for a word that is not a step. Such a word has no values, so the error is ignored.
 				_ = json.Unmarshal([]byte("["+word[2:]+"]"), &values)
 				switch {
 				case word[1] == '+':
@@ -42,6 +42,7 @@ func parseScript(text string) (all []Transaction) {
 	return all
 }
 
+// findingAtLevel checks a history at one isolation level, and returns the finding for that level.
 func findingOf(t testing.TB, all []Transaction, level Level) checker.Finding {
 	t.Helper()
 	found, err := Check(t.Context(), all, Options{Levels: []Level{level}})
@@ -267,8 +268,8 @@ func FuzzScanAgreesWithUnmarshal(f *testing.F) {
 	})
 }
 
-// measure reports the transactions checked per second, and the bytes allocated per transaction, which are an upper
-// bound on the peak memory.
+// benchmarkThroughput reports the transactions checked per second, and the bytes allocated per transaction, which are
+// an upper bound on the peak memory.
 func measure(b *testing.B, n int, check func()) {
 	var before, after runtime.MemStats
 	runtime.GC()
