@@ -23,8 +23,8 @@ func decode(d history.Data) (q Query, a Answer, err error) {
 	return slow.q, slow.a, err
 }
 
-// A scanner parses the most frequent payloads, those of writes and polls, about five times as fast as encoding/json. It
-// fails on any other payload.
+// A payloadScanner parses the most frequent payloads, those of writes and polls, about five times as fast as
+// encoding/json. It fails on any other payload.
 type scanner struct {
 	rest   string
 	failed bool
@@ -59,7 +59,7 @@ func (s *scanner) payload(q *Query, a *Answer) bool {
 	return !s.failed && s.rest == "}}"
 }
 
-// txn parses the rest of a txn's request. It copies the keys, because the checker retains them.
+// parseTxnRequest parses the rest of a transaction's request. It copies the keys, because the checker retains them.
 func (s *scanner) txn(q *Query) {
 	for more := true; more && !s.failed; more = s.accept(`,"`) {
 		q.Put = append(q.Put, strings.Clone(s.text()))

@@ -7,7 +7,8 @@ import (
 	"brownout/internal/history"
 )
 
-// If the scanner rejects a payload, decode falls back to encoding/json, so only this test shows that it is used.
+// If payloadScanner rejects a payload, decode falls back to encoding/json, so only this test shows that the fast path
+// is used.
 func TestScannerAcceptsFrequentPayloads(t *testing.T) {
 	for _, payload := range []string{
 		`{"reply":{"revision":1234567890}}`,

@@ -7,9 +7,9 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// Derived yields the lag of each event at the live watchers, measured from the time when its write was due. For an
-// event that a watcher should have received but did not, it yields the age at the watcher's last request, with an
-// unknown outcome.
+// Derived yields the delivery latency of each event at the watchers that follow the newest revisions, measured from the
+// time when the event's write was due. For an event that a watcher should have received but did not, it yields the
+// event's age at the watcher's last request, with an unknown outcome.
 func (c *watchChecker) Derived(yield func(*history.Op) bool) {
 	for _, owner := range c.sortedWatchers() {
 		for _, w := range owner.watches {

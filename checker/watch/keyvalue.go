@@ -13,6 +13,7 @@ func NewRevisions(opt Options) checker.Checker {
 	return &keyValueChecker{revisionChecker: newRevisionChecker(opt)}
 }
 
+// A keyValueChecker checks the revisions and range reads of a key-value history, if its store has revisions.
 type keyValueChecker struct {
 	*revisionChecker
 	noRevisions bool

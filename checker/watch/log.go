@@ -10,8 +10,8 @@ import (
 	"brownout/internal/history"
 )
 
-// A change is a modification of a key that is known to have happened. Either its write was acknowledged, or an event or
-// a read showed the revision of a write with an unknown outcome.
+// A keyChange is a modification of a key that is known to have happened. Either its write was acknowledged, or an event
+// or a read showed the revision of a write with an unknown outcome.
 type change struct {
 	Entry
 	write        *operation
@@ -20,7 +20,7 @@ type change struct {
 	nextRevision int64         // the revision of the key's next change, or MaxInt64
 }
 
-// changeLog returns all changes in the order of their revisions, and reports the events that no write explains.
+// buildChangeLog returns all changes in the order of their revisions, and reports the events that no write explains.
 func (c *watchChecker) changeLog() []change {
 	l := logBuilder{
 		log: make([]change, 0, len(c.writes)*3/2), deletes: map[string][]*operation{},
@@ -29,7 +29,8 @@ func (c *watchChecker) changeLog() []change {
 	for _, w := range c.writes {
 		l.addWrite(w)
 	}
-	// Process puts first: a put identifies a txn with an unknown outcome, and that txn then explains its delete.
+	// Process puts first: a put identifies a transaction with an unknown outcome, and that transaction then explains
+	// its delete.
 	phantoms := map[Entry]bool{}
 	for _, deleted := range []bool{false, true} {
 		if deleted {
@@ -53,7 +54,7 @@ func (c *watchChecker) changeLog() []change {
 		w.hasAnomaly = len(phantoms) > 0 && w.find(0, func(e Entry) bool { return phantoms[e] }) != nil
 	}
 	slices.SortStableFunc(l.log, func(a, b change) int { return cmp.Compare(a.Revision, b.Revision) })
-	later := map[string]*change{} // by key: the change that follows the current one
+	later := map[string]*change{} // for each key, the change that follows the current change
 	for i := range slices.Backward(l.log) {
 		ch := &l.log[i]
 		ch.supersededAt = math.MaxInt64
@@ -67,8 +68,8 @@ func (c *watchChecker) changeLog() []change {
 	return l.log
 }
 
-// placeSightings adds to the log the puts whose revision only a read returned. A read that no write explains is left to
-// the revision check.
+// logPutsSeenByReads adds to the log the puts whose revision only a read returned. A read that no write explains is
+// left to the revision check.
 func (c *watchChecker) placeSightings(l *logBuilder) {
 	for _, s := range c.sightings {
 		if s.Revision <= 0 || l.byRevision[s.Revision] != nil {
@@ -80,6 +81,7 @@ func (c *watchChecker) placeSightings(l *logBuilder) {
 	}
 }
 
+// reportPhantomEvent reports an event that no write explains. other is the write that contradicts the event, or nil.
 func (c *watchChecker) reportPhantomEvent(s receivedEvent, other *operation, why string) {
 	c.found.Add("phantom event", func() (string, []checker.Step) {
 		steps := []checker.Step{s.watch.step(&s.watch.responses[s.responseIndex])}
@@ -95,10 +97,12 @@ type logBuilder struct {
 	log        []change
 	byRevision map[int64]*operation
 	writes     []*operation
-	byValue    map[string]*operation   // built on first use, since most events are found by their revision
-	deletes    map[string][]*operation // by key: the plain deletes whose revision is unknown, in the order of their calls
-	// maybeDeletes holds the delete of each txn with an unknown outcome that an event revealed. The delete is no
-	// certain change, because its key may have been absent.
+	// the writes by value; built on first use, since most events are found by their revision
+	byValue map[string]*operation
+	// unmatchedDeletes holds, for each key, the plain deletes whose revision is unknown, in the order of their calls.
+	deletes map[string][]*operation
+	// possibleDeletes holds the delete of each transaction with an unknown outcome that an event revealed. The delete
+	// is not a certain change, because its key may have been absent.
 	maybeDeletes map[*operation][]Entry
 }
 
@@ -106,7 +110,7 @@ func (l *logBuilder) addWrite(w *operation) {
 	if w.value == "" && w.revision == 0 && w.outcome != history.Fail {
 		l.deletes[w.key] = append(l.deletes[w.key], w)
 	}
-	// the revision check reports a second write with the same revision
+	// Skip a second write with the same revision, which the revision check reports.
 	if w.revision > 0 && l.byRevision[w.revision] == nil {
 		l.place(w, w.changes, nil)
 	}
@@ -124,6 +128,7 @@ func (l *logBuilder) writeOf(value string) *operation {
 	return l.byValue[value]
 }
 
+// addChanges appends the changes of write w to the log, at w's revision.
 func (l *logBuilder) place(w *operation, changes []Entry, witness *checker.Step) {
 	l.byRevision[w.revision] = w
 	for _, e := range changes {

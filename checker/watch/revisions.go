@@ -23,16 +23,19 @@ type revisionChecker struct {
 	found     anomaly.Set
 	malformed error
 	checked   int // the number of operations that returned a revision
-	// The number of completed range reads, and of those among them that returned no revision.
+	// numRanges is the number of completed range reads, and rangesWithoutRevision counts those that returned no
+	// revision.
 	ranges, rangesWithoutRevision int
 
 	inFlight         byReturn
 	floor            *operation           // the operation with the highest revision among those that have returned
 	writesByRevision map[int64]*operation // the writes in flight, by revision
 
-	consecutive          bool
-	unexplainedRevisions int64 // the number of revisions up to floor's that belong to no acknowledged write
-	unknownWrites        int64 // the number of writes with an unknown revision, which may explain those
+	consecutive bool
+	// unexplainedRevisions is the number of revisions up to highestReturned.revision that belong to no acknowledged
+	// write.
+	unexplainedRevisions int64
+	unknownWrites        int64 // the number of writes with an unknown revision, which may explain such revisions
 
 	keys     map[string]*keyState
 	keyCount int // one more than the highest n among the written keys "k<n>"
@@ -45,9 +48,10 @@ type operation struct {
 	outcome             history.Outcome
 	key, value, node    string
 	revision            int64
-	changes             []Entry     // what a write changes, without revisions; the entry of an append has no value
-	final               bool        // set for a final read or a marker write
-	read                *readResult // a read's result; reset to nil once it has been checked
+	// the keys and values that a write changes, without revisions; the entry of an append has no value
+	changes []Entry
+	final   bool        // set for a read or a write of the final phase, after the workload has ended
+	read    *readResult // a read's result; reset to nil once it has been checked
 }
 
 func newRevisionChecker(opt Options) *revisionChecker {
@@ -132,8 +136,8 @@ func changesOf(c *operation, op *history.Op, q Query, a Answer) []Entry {
 	return []Entry{{Key: c.key, Value: c.value, Deleted: op.Value == nil}}
 }
 
-// checkOrder compares an operation's revision with those of the operations that returned before its call. For a write,
-// it also compares it with the writes in flight.
+// checkOrder compares an operation's revision with the revisions of the operations that returned before its call. For a
+// write, it also compares the revision with those of the writes in flight.
 func (r *revisionChecker) checkOrder(c *operation) {
 	f := r.floor
 	other := r.writesByRevision[c.revision]
@@ -157,7 +161,8 @@ func (r *revisionChecker) checkOrder(c *operation) {
 	}
 }
 
-// advance finishes the operations that returned before now. Every write that they can have observed is known by then.
+// finishOpsBefore finishes the operations that returned before now. Every write that they can have observed is known by
+// then.
 func (r *revisionChecker) advance(now int64) {
 	for len(r.inFlight) > 0 && r.inFlight[0].end < now {
 		c := heap.Pop(&r.inFlight).(*operation)
@@ -175,7 +180,8 @@ func (r *revisionChecker) advance(now int64) {
 	}
 }
 
-// checkConsecutive checks that a write can account for each revision between floor's and c's.
+// checkConsecutive checks that a write can account for each revision between the highest revision returned so far and
+// c's revision.
 func (r *revisionChecker) checkConsecutive(c *operation) {
 	f := r.floor
 	if f == nil || !r.consecutive {
@@ -229,7 +235,7 @@ func (c *operation) step() checker.Step {
 	return checker.Step{Op: c.id, At: c.end, Text: text}
 }
 
-// byReturn is a min-heap of operations, ordered by return time.
+// A returnTimeHeap is a min-heap of operations, ordered by return time.
 type byReturn []*operation
 
 func (h byReturn) Len() int           { return len(h) }

@@ -12,21 +12,22 @@ import (
 	"brownout/internal/history"
 )
 
-// Limits of the read check. Beyond them it checks less, but raises no false alarms.
+// These constants limit the work of checking reads. Beyond them the checker checks less, but raises no false alarms.
 const (
-	maxKeptVersions  = 64                      // per key
+	maxKeptVersions  = 64                      // the number of versions that are kept for each key
 	versionRetention = int64(10 * time.Second) // how long a version is kept after it was replaced
-	maxWalkedKeys    = 256                     // the keys of a range that are checked for omissions
+	maxWalkedKeys    = 256                     // the number of keys of a range read that are checked for omissions
 )
 
 // A keyState holds the latest acknowledged writes of a key.
 type keyState struct {
-	versions     []version // sorted by revision
+	versions     []version // the key's recent versions, sorted by revision
 	completeFrom int64     // versions contains every acknowledged write from this revision on
 	// These are set once the key has a write or a delete with an unknown outcome, which may take effect at any time.
 	maybeWritten, maybeDeleted bool
 }
 
+// A keyVersion is the state in which an acknowledged write left a key.
 type version struct {
 	Entry
 	write *operation
@@ -41,7 +42,8 @@ type readResult struct {
 func readResultOf(op *history.Op, q Query, a Answer) *readResult {
 	switch {
 	case op.Kind == Range:
-		return &readResult{a.Keys, q} // no copy is needed: ranges are parsed by encoding/json, not the scanner
+		// a.Keys needs no copy, because a range reply is parsed by encoding/json and shares no memory with op.
+		return &readResult{a.Keys, q}
 	case op.Kind == history.Get && op.Result == nil:
 		return &readResult{}
 	case op.Kind == history.Get && a.ModRevision > 0:
@@ -176,8 +178,8 @@ func keyNumber(key string) (int, bool) {
 	return int(n), found && err == nil
 }
 
-// nextKey returns the number below count that follows n when the numbers are sorted as decimal strings. It returns
-// false if n is the last.
+// nextKeyNumber returns the number below count that follows n when the numbers are sorted as decimal strings. It
+// returns false if n is the last.
 func nextKey(n, count int) (int, bool) {
 	if n > 0 && n*10 < count {
 		return n * 10, true

@@ -21,11 +21,11 @@ type Cut struct {
 }
 
 const (
-	// cutSlack is how much later than other watches on its node a healthy watch may receive an event, in addition to
-	// its longest earlier pause.
+	// deliveryToleranceNs is how much later than other watches on its node a healthy watch may receive an event, in
+	// addition to its longest earlier pause.
 	cutSlack = int64(time.Second)
-	// suspectSilence applies to histories without a marker write. If a watch was silent for this long before it was
-	// replaced, the result is undecided.
+	// suspiciousSilenceNs applies to histories without a write after the end of the workload (a marker). If a watch was
+	// silent for this long before it was replaced, the result is undecided.
 	suspectSilence = int64(3 * time.Second)
 )
 
@@ -42,7 +42,7 @@ func (c *watchChecker) sortedWatchers() []*watcher {
 }
 
 // checkStalls requires every watcher to reach the target revision from its own position. A new watch does not make up
-// for a silent one, because an application does not replace a watch that looks healthy.
+// for a silent watch, because an application does not replace a watch that looks healthy.
 func (c *watchChecker) checkStalls() {
 	for _, owner := range c.sortedWatchers() {
 		for _, w := range owner.watches {
@@ -92,7 +92,8 @@ func (c *watchChecker) checkSilence(w *openWatch) {
 	}
 }
 
-// explainingCut returns a cut that explains why watch w never received the pending change, or nil.
+// findExplainingFault returns a period of broken connections that explains why watch w never received the pending
+// change, or nil.
 func (c *watchChecker) explainingCut(w *openWatch, pending *change) *Cut {
 	// The connection worked when the watch was opened, and after the call of each write that the watch delivered.
 	worked := w.calledAt
@@ -160,7 +161,7 @@ func (wr *watcher) lastProgress() (at int64) {
 	return at
 }
 
-// lastAdvance returns the step after which the watch made no progress.
+// lastAdvanceStep returns the step that describes the response after which the watch made no progress.
 func (w *openWatch) lastAdvance() checker.Step {
 	return w.stepBefore(1 + slices.IndexFunc(w.responses, func(r response) bool { return r.at == w.advancedAt }))
 }

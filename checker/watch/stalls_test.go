@@ -92,7 +92,7 @@ func TestUnknownWriteNeedsAnEventOnceProvenApplied(t *testing.T) {
 		{coalescing + "delete k1 =?; final get k1;" + end, false, true},
 		{coalescing + "put k1 v2 =?; get k1 k1:v2@0; put k1 v3 =3; poll k1:v3@3", true, false},
 		{skips + "; put k1 v4 =4; poll k1:v4@4", false, true},
-		{skips + "; put k1 v4 =5; poll k1:v4@5", false, false}, // v8 may have revision 4
+		{skips + "; put k1 v4 =5; poll k1:v4@5", false, false}, // the write of v8 may have revision 4
 		{skips + "; put k2 v4 =5; poll k2:v4@5", false, true},
 		{"watch ka 1; put kb v1 =1; put ka v2 =2; poll ka:v2@2 kax:v7@3", false, false},
 		{"watch ka 1; put ka v1 =1; put ka v2 =2; poll ka:v2@2", false, true},

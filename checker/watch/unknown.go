@@ -13,12 +13,12 @@ import (
 )
 
 // This file checks writes with an unknown outcome. Such a write counts as applied once there is any evidence of it. An
-// event, or a read that returns the write's revision, puts it into the log. Other evidence only bounds its revision,
-// and the write is then called unplaced. No watch has received an unplaced write, so its event is missing if the
-// watches have passed all revisions within the bounds.
+// event, or a read that returns the write's revision, puts it into the log. Other evidence only bounds its revision. No
+// watch has received a write whose revision is unknown, so its event is missing if the watches have passed all
+// revisions within the bounds.
 
-// A sighting is the state of a key as a read returned it. Deleted means that the key was absent. Revision is 0 if the
-// read returned none.
+// A keyObservation is the state of a key as a read returned it. Deleted means that the key was absent. Revision is 0 if
+// the read returned no revision.
 type sighting struct {
 	Entry
 	read *operation
@@ -46,7 +46,7 @@ func (s sighting) step() checker.Step {
 	return step
 }
 
-// unplaced reports whether the operation may have taken effect but has no known revision.
+// hasUnknownRevision reports whether the operation may have taken effect but has no known revision.
 func (c *operation) unplaced() bool { return c.revision == 0 && c.outcome != history.Fail }
 
 // A revisionRange is the half-open range of revisions [from, to).
@@ -66,8 +66,8 @@ func (all revisionRanges) cover(low, high int64) bool {
 	return len(rest) > 0 && rest[0].from <= low+1 && rest[0].to >= high
 }
 
-// coverage returns the revisions that the watches of a key have passed. Watches that coalesce events count only if
-// coalescing is set.
+// watchedRevisions returns the revisions that the watches of a key have passed. Watches that coalesce events count only
+// if coalescing is set.
 func (c *watchChecker) coverage(key string, coalescing bool) (merged revisionRanges) {
 	var all []revisionRange
 	for _, w := range c.watches {
@@ -86,7 +86,8 @@ func (c *watchChecker) coverage(key string, coalescing bool) (merged revisionRan
 	return merged
 }
 
-// indexUnplaced indexes the unplaced writes by key, and finds the gaps in the log's revisions that they could fill.
+// indexUnknownRevisionWrites indexes the writes with an unknown revision by key, and finds the gaps in the log's
+// revisions that they could fill.
 func (c *watchChecker) indexUnplaced() {
 	c.unplaced = map[string][]*operation{}
 	for _, w := range c.writes {
@@ -119,8 +120,9 @@ func (c *watchChecker) mayHaveCoalesced(w *openWatch, ch *change, revision, at i
 	if writes := c.unplaced[ch.Key]; len(writes) == 0 || writes[0].start > at {
 		return false
 	}
-	// The later write would be an unplaced one, which the watch has not received either. It needs an unused revision
-	// ahead of the watch: below the key's next change or, if there is none, beyond the watch's last event.
+	// The later write would have an unknown revision, so the watch has not received it either. That write needs an
+	// unused revision ahead of the watch: below the key's next change or, if there is none, beyond the watch's last
+	// event.
 	if ch.nextRevision == math.MaxInt64 {
 		revision = max(revision, w.lastEvent)
 	}
@@ -128,13 +130,14 @@ func (c *watchChecker) mayHaveCoalesced(w *openWatch, ch *change, revision, at i
 	return len(gaps) > 0 && gaps[0].from < ch.nextRevision && c.log[firstAt(c.log, gaps[0].from)-1].write.start <= at
 }
 
-// checkRevisionGaps reports the revisions that only an unplaced write explains, and that a watch passed without an
-// event.
+// checkRevisionGaps reports the revisions that only a write with an unknown outcome explains, and that a watch passed
+// without an event.
 func (c *watchChecker) checkRevisionGaps() {
 	if !c.consecutive || len(c.unplaced) == 0 || c.hasExternalEvents {
 		return
 	}
-	watchesAll := map[string]bool{} // by watch prefix: whether it matches the keys of all unplaced writes
+	// watchesAll records, for each watch prefix, whether it matches the keys of all writes with an unknown revision.
+	watchesAll := map[string]bool{}
 	for _, w := range c.watches {
 		gaps := c.revisionGaps.after(w.from - 1)
 		if w.coalesces || w.hasAnomaly || len(gaps) == 0 || max(gaps[0].from, w.from) >= w.next {
@@ -157,7 +160,8 @@ func (c *watchChecker) checkRevisionGaps() {
 	}
 }
 
-// checkSightings reports the unplaced writes whose effect a read returned, but that no watch received.
+// checkObservedWrites reports the writes with an unknown revision whose effect a read returned, but that no watch
+// received.
 func (c *watchChecker) checkSightings() {
 	byKey := map[string][]*change{}
 	for i := range c.log {
@@ -167,7 +171,7 @@ func (c *watchChecker) checkSightings() {
 	}
 	judged := map[*operation]bool{}
 	for _, s := range c.sightings {
-		changes := byKey[s.Key] // cut below to the changes that the read can have observed
+		changes := byKey[s.Key] // the key's changes, truncated below to those that the read can have observed
 		if at := s.read.revision; at > 0 {
 			changes = changes[:sort.Search(len(changes), func(i int) bool { return changes[i].Revision > at })]
 		}
@@ -177,12 +181,12 @@ func (c *watchChecker) checkSightings() {
 		}
 		judged[w] = true
 		low, high := c.revisionBounds(w, s.read)
-		if s.Deleted { // any delete of the key would do, so only the deleted put gives a lower bound
+		if s.Deleted { // Any delete of the key could explain its absence, so only the deleted put gives a lower bound.
 			low = changes[len(changes)-1].Revision
 		}
-		// A coalescing watch must still deliver a key's last change. If a later unplaced write exists, its event is
-		// missing instead. But a placed write that timed out may have been applied after the read, so it disables this
-		// rule.
+		// A coalescing watch must still deliver a key's last change. If a later write with an unknown revision exists,
+		// its event is missing instead. But a write in the log that timed out may have been applied after the read, so
+		// such a write disables this rule.
 		last := s.read.final && !slices.ContainsFunc(byKey[s.Key], func(ch *change) bool { return ch.Revision > low })
 		if c.coverage(s.Key, last).cover(low, high) {
 			c.found.Add("missing event", func() (string, []checker.Step) {
@@ -193,8 +197,8 @@ func (c *watchChecker) checkSightings() {
 	}
 }
 
-// unplacedWriteFor returns the earliest unplaced write that explains a sighting, or nil if the key's known changes can
-// explain it.
+// unloggedWriteFor returns the earliest write with an unknown revision that explains observation s, or nil if the key's
+// known changes can explain the observation.
 func (c *watchChecker) unplacedWriteFor(s sighting, changes []*change) *operation {
 	if s.Deleted {
 		if len(changes) == 0 {

@@ -11,7 +11,7 @@ func TestCoverageMergesTheWatchesOfAKey(t *testing.T) {
 		{prefix: "a", from: 5, next: 10},
 		{prefix: "", from: 1, next: 5},
 		{prefix: "a", from: 22, next: 25},
-		{prefix: "a", from: 40, next: 40}, // has passed no revision
+		{prefix: "a", from: 40, next: 40}, // this watch has passed no revision
 		{prefix: "b", from: 30, next: 50},
 		{prefix: "a", from: 10, next: 20, coalesces: true},
 	}}

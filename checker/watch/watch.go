@@ -28,29 +28,34 @@ import (
 type watchChecker struct {
 	*revisionChecker
 	opt            Options
-	log            []change // set by Findings
+	log            []change // all known changes in the order of their revisions; set by Findings
 	found          anomaly.Set
 	eventCache     [1 << 12]Entry  // a cache by revision, so that equal events share their strings
-	distinctEvents []receivedEvent // the events that missed eventCache; building the log needs only these
+	distinctEvents []receivedEvent // the events that were not in eventCache; building the log needs only these
 	writes         []*operation
 	watches        []*openWatch
 	current        map[int]*openWatch // each client's open watch
-	watchers       map[int]*watcher   // by client number
+	watchers       map[int]*watcher   // the watchers by their client number
 
-	otherKeys         map[string]bool // the written keys that are not named like those of brownout's load
+	otherKeys         map[string]bool // the written keys that are not named like the keys of brownout's workload
 	hasExternalEvents bool            // set if a watch received a write of another program
 
-	sightings    []sighting
-	unplaced     map[string][]*operation // by key, in call order: the writes that may have taken effect at an unknown revision
-	revisionGaps revisionRanges          // the revisions above the log's first one that the log lacks
+	sightings []sighting
+	// unknownRevisionWrites holds, for each key and in call order, the writes that may have taken effect at an unknown
+	// revision.
+	unplaced     map[string][]*operation
+	revisionGaps revisionRanges // the unused revisions above the first revision in changeLog
 
-	marker            *operation // the first acknowledged write after the load, or nil
-	targetRevision    int64      // the revision that watchers must reach: the first marker's, or else the last write's
-	undecided         string     // the reason why the check is undecided even without an anomaly, or ""
-	explainedSilences []string   // descriptions of the silent watches that a fault explains
+	marker *operation // the first acknowledged write after the end of the workload, or nil
+	// targetRevision is the revision that watchers must reach: that of the first write after the end of the workload,
+	// or else that of the last write.
+	targetRevision    int64
+	undecided         string   // the reason why the check is undecided even without an anomaly, or ""
+	explainedSilences []string // descriptions of the silent watches that a fault explains
 
-	compactions    map[int64]int64 // by revision: the call time of the earliest acknowledged compaction
-	maybeCompacted []int64         // the call times of the compactions with an unknown outcome
+	// compactionCalls maps a revision to the call time of its earliest acknowledged compaction.
+	compactions    map[int64]int64
+	maybeCompacted []int64 // the call times of the compactions with an unknown outcome
 }
 
 // An openWatch is a watch that a watcher opened successfully, with its responses.
@@ -68,10 +73,10 @@ type openWatch struct {
 	next               int64 // the first revision that the watch had not passed when it ended
 
 	lastEvent    int64        // the highest revision among the watch's events
-	advancedAt   int64        // the time at which next last increased, or 0 if it never did
-	longestPause int64        // the longest wait for such an increase, in ns
+	advancedAt   int64        // the time at which nextRevision last increased, or 0 if it never did
+	longestPause int64        // the longest wait for an increase of nextRevision, in ns
 	idle         anomaly.Wait // the latest request during which the watch was open and had no event
-	replaced     bool         // set if the request in idle opened the watcher's next watch
+	replaced     bool         // set if lastIdleRequest opened the watcher's next watch
 }
 
 // A receivedEvent is an event with its origin: response number responseIndex of a watch.
@@ -81,7 +86,7 @@ type receivedEvent struct {
 	responseIndex int
 }
 
-// A response is the result of a poll.
+// A pollResponse is the result of one poll of a watch.
 type response struct {
 	op, at              int64
 	events              []Entry
@@ -90,10 +95,10 @@ type response struct {
 
 // Options supply facts about the store and the run that a history does not record. The zero value makes no assumptions.
 type Options struct {
-	Consecutive   bool // each write raises the revision by one, and the history has all writes
-	SoleCompactor bool // the history has all compactions
-	AllCuts       bool // Cuts lists every fault that can have silently broken a connection
-	Unwatched     bool // the load has no watchers, so only its revisions are checked
+	Consecutive   bool // set if each write raises the revision by one, and the history has all writes
+	SoleCompactor bool // set if the history has all compactions
+	AllCuts       bool // set if Cuts lists every fault that can have silently broken a connection
+	Unwatched     bool // set if the workload has no watchers, so that only its revisions are checked
 	Cuts          []Cut
 }
 
@@ -244,7 +249,8 @@ func (c *watchChecker) countEvents() (n int) {
 
 // Findings implements [checker.Checker].
 func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
-	revisions := c.finding() // must run before changeLog, which assigns revisions to writes with an unknown outcome
+	// Run this check before buildChangeLog, which assigns revisions to writes with an unknown outcome.
+	revisions := c.finding()
 	if c.opt.Unwatched {
 		return []checker.Finding{revisions}, nil
 	}
@@ -280,7 +286,7 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	return []checker.Finding{revisions, watch}, ctx.Err()
 }
 
-// firstAt returns the index of the first change whose revision is at least the given one.
+// firstChangeIndex returns the index of the first change whose revision is at least the given revision.
 func firstAt(log []change, revision int64) int {
 	return sort.Search(len(log), func(i int) bool { return log[i].Revision >= revision })
 }
@@ -288,9 +294,10 @@ func firstAt(log []change, revision int64) int {
 // checkWatch compares a watch's responses with the log, up to its first anomaly.
 func (c *watchChecker) checkWatch(w *openWatch, log []change) {
 	w.next = w.from
-	needed := w.from // like w.next, but ignores progress notifications, which a store need not remember
+	// needed is like w.nextRevision, but ignores progress notifications, which a store need not remember.
+	needed := w.from
 	log = log[firstAt(log, w.from):]
-	// cover advances the watch past a revision. got holds that revision's events in response i.
+	// advancePast advances the watch past a revision. got holds that revision's events in response i.
 	cover := func(i int, revision int64, got []Entry) bool {
 		at := w.responses[i].at
 		for ; len(log) > 0 && log[0].Revision <= revision; log = log[1:] {
@@ -339,6 +346,7 @@ func (c *watchChecker) checkWatch(w *openWatch, log []change) {
 	}
 }
 
+// reportAnomaly records an anomaly of watch w, and marks the watch so that its later responses are not checked.
 func (c *watchChecker) report(label string, w *openWatch, text string, steps ...checker.Step) {
 	w.hasAnomaly = true
 	c.found.Add(label, func() (string, []checker.Step) { return w.name() + " " + text, slices.Compact(steps) })

@@ -248,8 +248,8 @@ type modelStore struct {
 	compactedRevision int64     // the revision of the last compaction
 }
 
-// correctHistory returns a history of n concurrent operations, some of which fail or time out, and of watchers that
-// resume often.
+// generateCorrectHistory returns a history of n concurrent operations, some of which fail or time out, and of watchers
+// that resume often.
 func correctHistory(seed uint64, n, watchers int) []history.Op {
 	m := &modelStore{random: rand.New(rand.NewPCG(seed, 0)), state: map[string]Entry{}}
 	keys := 1 + m.random.IntN(40)
@@ -267,7 +267,7 @@ func correctHistory(seed uint64, n, watchers int) []history.Op {
 	return m.ops
 }
 
-// operate records an operation that takes effect at time now, if it takes effect at all.
+// recordOp records an operation that takes effect at time now, if it takes effect at all.
 func (m *modelStore) operate(now int64, req history.Request) {
 	op := history.Op{
 		ID: int64(len(m.ops) + 1), Key: req.Key, Kind: req.Kind, Outcome: history.OK,
@@ -348,6 +348,7 @@ func (m *modelStore) compactedWatch(now int64) []history.Op {
 	}
 }
 
+// recordWatcher records the watches and polls with which a client receives every event in the store's log.
 func (m *modelStore) watch(client int) {
 	for sent := 0; sent < len(m.log); {
 		if sent == 0 || m.random.IntN(50) == 0 {
