@@ -11,11 +11,11 @@ import (
 )
 
 // A databaseState maps each key to its list.
-type database map[string][]int64
+type databaseState map[string][]int64
 
 // executionExists reports whether the transactions in rest can run at the given level. It tries every commit order and
 // every snapshot, and does not use dependency graphs. states holds the database after each commit so far.
-func executionExists(level Level, rest []Transaction, states []database) bool {
+func executionExists(level Level, rest []Transaction, states []databaseState) bool {
 	if !slices.ContainsFunc(rest, func(t Transaction) bool { return t.Outcome == checker.OutcomeOK }) {
 		return true
 	}
@@ -28,9 +28,9 @@ func executionExists(level Level, rest []Transaction, states []database) bool {
 		if t.Outcome == checker.OutcomeFail || (level == StrictSerializable && slices.ContainsFunc(rest, earlier)) {
 			continue
 		}
-		var next database
+		var next databaseState
 		for j := 0; j < len(snapshots) && next == nil; j++ {
-			next = execute(t, snapshots[j], states[len(states)-1])
+			next = executeTransaction(t, snapshots[j], states[len(states)-1])
 		}
 		if next != nil && executionExists(level, slices.Concat(rest[:i], rest[i+1:]), append(states, next)) {
 			return true
@@ -39,9 +39,9 @@ func executionExists(level Level, rest []Transaction, states []database) bool {
 	return false
 }
 
-// execute returns the state after t commits. It returns nil if a read of t differs from the snapshot, or if a key that
+// executeTransaction returns the state after t commits. It returns nil if a read of t differs from the snapshot, or if a key that
 // t writes has changed since the snapshot.
-func execute(t Transaction, snapshot, latest database) database {
+func executeTransaction(t Transaction, snapshot, latest databaseState) databaseState {
 	view := maps.Clone(snapshot)
 	next := maps.Clone(latest)
 	for _, s := range t.Steps {
@@ -58,8 +58,8 @@ func execute(t Transaction, snapshot, latest database) database {
 	return next
 }
 
-// corrupt randomly changes one transaction's outcome or one read's result.
-func corrupt(r *rand.Rand, all []Transaction) {
+// corruptTransaction randomly changes one transaction's outcome or one read's result.
+func corruptTransaction(r *rand.Rand, all []Transaction) {
 	t := &all[r.IntN(len(all))]
 	s := &t.Steps[r.IntN(len(t.Steps))]
 	s.List = slices.Clone(s.List)
@@ -78,7 +78,7 @@ func corrupt(r *rand.Rand, all []Transaction) {
 }
 
 // isAppendOrderKnown reports whether at most one transaction has an unread append to each key.
-func orderKnown(all []Transaction) bool {
+func isAppendOrderKnown(all []Transaction) bool {
 	read := map[int64]bool{}
 	for _, t := range all {
 		for _, s := range t.Steps {
@@ -107,18 +107,18 @@ func orderKnown(all []Transaction) bool {
 func compareWithBruteForce(t *testing.T, seed uint64) string {
 	r := rand.New(rand.NewPCG(seed, 2))
 	n := 2 + r.IntN(4)
-	all := simulate(history.Isolations[r.IntN(4)], seed, n, 1+r.IntN(3), 2)
+	all := simulateHistory(history.Isolations[r.IntN(4)], seed, n, 1+r.IntN(3), 2)
 	for range r.IntN(3) {
-		corrupt(r, all)
+		corruptTransaction(r, all)
 	}
 	if r.IntN(2) == 0 {
 		all = all[:n]
 	}
 	var f checker.Finding
 	for _, level := range []Level{SnapshotIsolation, Serializable, StrictSerializable} {
-		f = findingOf(t, all, level)
-		legal := executionExists(level, all, []database{{}})
-		exact := level != SnapshotIsolation || orderKnown(all)
+		f = findingAtLevel(t, all, level)
+		legal := executionExists(level, all, []databaseState{{}})
+		exact := level != SnapshotIsolation || isAppendOrderKnown(all)
 		if reported := f.Verdict == checker.Illegal; (reported && legal) || (!reported && !legal && exact) {
 			t.Fatalf("seed %d, %s: brute force says %t, the checker %s\n%+v", seed, level, legal, f.Why, all)
 		}
@@ -126,7 +126,7 @@ func compareWithBruteForce(t *testing.T, seed uint64) string {
 	return f.Strongest
 }
 
-func TestAgreesWithBruteForce(t *testing.T) {
+func TestIsolationVerdictsAgreeWithBruteForceSearch(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(4000) {
 		seen[compareWithBruteForce(t, seed)]++

@@ -23,19 +23,19 @@ type cycleSearch struct {
 	// acyclicComponent if it has no cycle, or 0 if the state was not visited.
 	component []int32
 
-	visited       []int32 // for each state, the number of the last breadth-first search that reached it
-	round         int32
-	queue         []queueEntry
-	edgesExamined int // the number of edges that the breadth-first searches have examined
+	visitedInRound []int32 // for each state, the number of the last breadth-first search that reached it
+	searchRound    int32
+	queue          []queueEntry
+	edgesExamined  int // the number of edges that the breadth-first searches have examined
 }
 
-const acyclic = math.MinInt32
+const acyclicComponent = math.MinInt32
 
 // findCycles searches each level for cycles, from the strongest down, and stops at the first level that has none.
 func (a *analysis) findCycles(ctx context.Context) error {
 	s := cycleSearch{analysis: a, component: make([]int32, 2*len(a.graph.head))}
 	follows := map[Level]edgeKind{
-		ReadUncommitted: ww, ReadCommitted: wr, SnapshotIsolation: rw, Serializable: rw, StrictSerializable: realtime,
+		ReadUncommitted: writeWriteEdge, ReadCommitted: writeReadEdge, SnapshotIsolation: readWriteEdge, Serializable: readWriteEdge, StrictSerializable: realTimeEdge,
 	}
 	for _, level := range slices.Backward(history.Isolations) {
 		s.maxKind = follows[level]
@@ -49,18 +49,18 @@ func (a *analysis) findCycles(ctx context.Context) error {
 }
 
 // followEdge returns the state that edge e leads to from state, or noIndex if the search must not follow the edge.
-func (s *cycleSearch) follow(state int32, e edge) int32 {
+func (s *cycleSearch) followEdge(state int32, e edge) int32 {
 	switch {
 	case s.candidates != nil && !s.candidates[e.to]:
-		return none
-	case e.kind == fromJunction:
+		return noIndex
+	case e.kind == fromJunctionEdge:
 		return 2*e.to + state&1
-	case e.kind > s.maxKind, e.kind == rw && state&1 == 1:
-		return none
-	case s.maxKind == ww && !s.txns[e.to].ok:
+	case e.kind > s.maxKind, e.kind == readWriteEdge && state&1 == 1:
+		return noIndex
+	case s.maxKind == writeWriteEdge && !s.txns[e.to].committed:
 		// If dirty reads are allowed, a read does not prove that its writer committed.
-		return none
-	case e.kind == rw && s.noAdjacentRW:
+		return noIndex
+	case e.kind == readWriteEdge && s.noAdjacentRW:
 		return 2*e.to + 1
 	}
 	return 2 * e.to
@@ -87,12 +87,12 @@ func (s *cycleSearch) findComponents() (cyclic bool) {
 		for len(path) > 0 {
 			top := &path[len(path)-1]
 			if top.next != 0 {
-				l := s.graph.record(top.next)
+				l := s.graph.edgeAt(top.next)
 				top.next = l.next
-				to := s.follow(top.state, edge{to: l.to, kind: l.kind})
-				if to != none && s.component[to] == 0 {
+				to := s.followEdge(top.state, edge{to: l.to, kind: l.kind})
+				if to != noIndex && s.component[to] == 0 {
 					push(to)
-				} else if to != none && s.component[to] > 0 {
+				} else if to != noIndex && s.component[to] > 0 {
 					top.low = min(top.low, s.component[to])
 				}
 				continue
@@ -106,7 +106,7 @@ func (s *cycleSearch) findComponents() (cyclic bool) {
 			members := stack[top.low-1:]
 			stack = stack[:top.low-1]
 			if len(members) == 1 {
-				s.component[top.state] = acyclic
+				s.component[top.state] = acyclicComponent
 				continue
 			}
 			cyclic = true
@@ -128,13 +128,13 @@ func (s *cycleSearch) findShortCycles() {
 		shortLength = 4       // a cycle length in transactions; every named anomaly has an example this short
 		workLimit   = 1 << 19 // after examining this many edges, look only for short cycles
 	)
-	if s.visited == nil {
-		s.visited = make([]int32, len(s.component))
+	if s.visitedInRound == nil {
+		s.visitedInRound = make([]int32, len(s.component))
 	}
 	s.edgesExamined = 0
 	best := math.MaxInt
 	for t := range int32(len(s.txns)) {
-		if c := s.component[2*t]; c == 0 || c == acyclic {
+		if c := s.component[2*t]; c == 0 || c == acyclicComponent {
 			continue
 		}
 		limit := max(best, shortLength)
@@ -146,7 +146,7 @@ func (s *cycleSearch) findShortCycles() {
 		}
 		if cycle := s.shortestCycle(t, limit); cycle != nil {
 			best = min(best, len(cycle))
-			s.recordCycle(s.classify(cycle), cycle)
+			s.recordCycle(s.classifyCycle(cycle), cycle)
 		}
 	}
 }
@@ -155,37 +155,37 @@ func (s *cycleSearch) findShortCycles() {
 type queueEntry struct {
 	state, parent int32 // parent is the index in the queue of the entry from which this entry was reached
 	length        int32 // the number of transactions on the path, including both ends
-	via           edge
+	viaEdge       edge
 }
 
 // shortestCycle returns a short cycle of at most limit transactions through start, or nil. The search begins in the
 // state of start that allows any kind of edge to follow.
 func (s *cycleSearch) shortestCycle(start int32, limit int) []edge {
-	s.round++
+	s.searchRound++
 	s.queue = append(s.queue[:0], queueEntry{state: 2 * start, length: 1})
 	for i := int32(0); int(i) < len(s.queue); i++ {
 		at := s.queue[i]
 		node := at.state / 2
-		if s.maxKind == realtime && s.endedBefore(node, start) {
-			return s.traceCycle(i, edge{node, start, none, realtime})
+		if s.maxKind == realTimeEdge && s.committedBefore(node, start) {
+			return s.traceCycle(i, edge{node, start, noIndex, realTimeEdge})
 		}
 		for e := range s.graph.edgesFrom(node) {
 			s.edgesExamined++
-			to := s.follow(at.state, e)
+			to := s.followEdge(at.state, e)
 			if to == 2*start {
 				return s.traceCycle(i, e)
 			}
 			// A shortest cycle has at most one real-time edge. The committedBefore test above finds that edge when the
 			// search starts at the edge's target.
-			if to == none || (e.kind == realtime && limit != math.MaxInt) {
+			if to == noIndex || (e.kind == realTimeEdge && limit != math.MaxInt) {
 				continue
 			}
 			next := queueEntry{to, i, at.length, e}
 			if int(e.to) < len(s.txns) {
 				next.length++
 			}
-			if s.visited[to] != s.round && s.component[to] == s.component[2*start] && int(next.length) <= limit {
-				s.visited[to] = s.round
+			if s.visitedInRound[to] != s.searchRound && s.component[to] == s.component[2*start] && int(next.length) <= limit {
+				s.visitedInRound[to] = s.searchRound
 				s.queue = appendGrow(s.queue, next)
 			}
 		}
@@ -195,8 +195,8 @@ func (s *cycleSearch) shortestCycle(start int32, limit int) []edge {
 
 // committedBefore reports whether node is a transaction that committed before transaction txn began. It returns false
 // if the timestamps do not show real-time order.
-func (s *cycleSearch) endedBefore(node, txn int32) bool {
-	return !s.opt.NoRealTime && int(node) < len(s.txns) && s.txns[node].ok && s.txns[node].ret < s.txns[txn].call
+func (s *cycleSearch) committedBefore(node, txn int32) bool {
+	return !s.opt.NoRealTime && int(node) < len(s.txns) && s.txns[node].committed && s.txns[node].ret < s.txns[txn].call
 }
 
 // traceCycle returns the cycle that consists of the path to queue entry i and the closing edge. Paths through junctions
@@ -204,8 +204,8 @@ func (s *cycleSearch) endedBefore(node, txn int32) bool {
 func (s *cycleSearch) traceCycle(i int32, closing edge) []edge {
 	cycle := append(make([]edge, 0, s.queue[i].length), closing)
 	for ; i > 0; i = s.queue[i].parent {
-		e := s.queue[i].via
-		if next := &cycle[len(cycle)-1]; next.kind == fromJunction {
+		e := s.queue[i].viaEdge
+		if next := &cycle[len(cycle)-1]; next.kind == fromJunctionEdge {
 			next.from = e.from
 			next.kind = e.kind
 		} else {
@@ -214,7 +214,7 @@ func (s *cycleSearch) traceCycle(i int32, closing edge) []edge {
 	}
 	slices.Reverse(cycle)
 	if s.noAdjacentRW {
-		cycle = withoutRepeats(cycle)
+		cycle = withoutRepeatedTransactions(cycle)
 	}
 	for i := range cycle {
 		for e := range s.graph.edgesFrom(cycle[i].from) {
@@ -229,15 +229,15 @@ func (s *cycleSearch) traceCycle(i int32, closing edge) []edge {
 
 // withoutRepeatedTransactions shortens a cycle that visits a transaction twice. The cycle splits into two cycles at
 // that transaction, and at most one of them has two consecutive read-write edges.
-func withoutRepeats(cycle []edge) []edge {
+func withoutRepeatedTransactions(cycle []edge) []edge {
 	position := map[int32]int{}
 	for j, e := range cycle {
 		i, repeated := position[e.from]
 		switch {
 		case !repeated:
 			position[e.from] = j
-		case cycle[i].kind == rw && cycle[j-1].kind == rw:
-			return withoutRepeats(slices.Delete(cycle, i, j))
+		case cycle[i].kind == readWriteEdge && cycle[j-1].kind == readWriteEdge:
+			return withoutRepeatedTransactions(slices.Delete(cycle, i, j))
 		default:
 			return cycle[i:j]
 		}
@@ -245,29 +245,29 @@ func withoutRepeats(cycle []edge) []edge {
 	return cycle
 }
 
-// classify returns the anomaly class of a cycle.
-func (a *analysis) classify(cycle []edge) (c anomalyClass) {
-	var count [fromJunction]int
+// classifyCycle returns the anomaly class of a cycle.
+func (a *analysis) classifyCycle(cycle []edge) (c anomalyClass) {
+	var count [fromJunctionEdge]int
 	var adjacent, severalKeys, unknown bool
 	for i, e := range cycle {
 		count[e.kind]++
-		adjacent = adjacent || (e.kind == rw && cycle[(i+1)%len(cycle)].kind == rw)
+		adjacent = adjacent || (e.kind == readWriteEdge && cycle[(i+1)%len(cycle)].kind == readWriteEdge)
 		severalKeys = severalKeys || e.key != cycle[0].key
-		unknown = unknown || !a.txns[e.from].ok
+		unknown = unknown || !a.txns[e.from].committed
 	}
 	inRealTime := "stale read"
 	switch {
 	case adjacent:
 		c = anomalyClass{"write skew", "G2-item", Serializable}
-	case count[rw] > 1:
+	case count[readWriteEdge] > 1:
 		c = anomalyClass{"long fork", "G-nonadjacent", SnapshotIsolation}
-	case count[rw] == 1 && !severalKeys && count[wr] == 0:
+	case count[readWriteEdge] == 1 && !severalKeys && count[writeReadEdge] == 0:
 		c = lostUpdate
-	case count[rw] == 1 && !severalKeys:
+	case count[readWriteEdge] == 1 && !severalKeys:
 		c = anomalyClass{nonRepeatableRead.label, "G-single", SnapshotIsolation}
-	case count[rw] == 1:
+	case count[readWriteEdge] == 1:
 		c = anomalyClass{"read skew", "G-single", SnapshotIsolation}
-	case count[wr] > 0:
+	case count[writeReadEdge] > 0:
 		c = anomalyClass{"circular information flow", "G1c", ReadCommitted}
 		inRealTime = "read from the future"
 	default:
@@ -277,8 +277,8 @@ func (a *analysis) classify(cycle []edge) (c anomalyClass) {
 			c.level = ReadCommitted
 		}
 	}
-	if count[realtime] > 0 {
-		return anomalyClass{inRealTime, c.code + "-realtime", StrictSerializable}
+	if count[realTimeEdge] > 0 {
+		return anomalyClass{inRealTime, c.formalName + "-realtime", StrictSerializable}
 	}
 	return c
 }

@@ -12,48 +12,48 @@ import (
 type lossCheck struct {
 	statuses []commitStatus // for each transaction, whether the final reads contain its appends
 	// observedAppends maps a transaction with an unknown outcome to a read of one of its appends.
-	sightings  map[int32]sighting
-	unreadKeys int // the number of keys with appends that no final read covers
+	observedAppends map[int32]observedAppend
+	numUnreadKeys   int // the number of keys with appends that no final read covers
 
 	// These fields describe the earliest loss. key is nil if there is no loss.
-	key         *key
-	write, read access
-	at          int64
+	key         *keyHistory
+	write, read keyAccess
+	lossTime    int64
 }
 
 // An observedAppend is an append to a key, together with a read that returned it.
-type sighting struct {
-	key         *key
-	write, read access
+type observedAppend struct {
+	key         *keyHistory
+	write, read keyAccess
 }
 
 // recordObservedAppends finds the transactions with an unknown outcome whose appends to key k were read. At read
 // uncommitted, an ordinary read may return an append that is rolled back later, so only final reads count at that
 // level.
-func (a *analysis) recordSightings(k *key) {
+func (a *analysis) recordObservedAppends(k *keyHistory) {
 	dirty := !slices.ContainsFunc(a.opt.Levels, func(l Level) bool { return l != ReadUncommitted })
 	for _, read := range k.accesses {
-		if read.write || !dirty || !a.txns[read.txn].final {
+		if read.isAppend || !dirty || !a.txns[read.txn].isFinalRead {
 			continue
 		}
-		for v := range k.backwards(read.version) {
-			a.recordSighting(k, v, read)
+		for v := range k.versionsBackward(read.version) {
+			a.recordObservedAppend(k, v, read)
 		}
 	}
 	for at := 1; at < len(k.versions) && !dirty; at++ {
-		a.recordSighting(k, &k.versions[at], k.accesses[k.versions[at].reader])
+		a.recordObservedAppend(k, &k.versions[at], k.accesses[k.versions[at].reader])
 	}
 }
 
 // recordObservedAppend records that read returned the last value of version v, if the transaction that appended the
 // value has an unknown outcome.
-func (a *analysis) recordSighting(k *key, v *version, read access) {
-	if v.write == none {
+func (a *analysis) recordObservedAppend(k *keyHistory, v *listVersion, read keyAccess) {
+	if v.write == noIndex {
 		return
 	}
 	write := k.accesses[v.write]
-	if t := &a.txns[write.txn]; !t.ok && !t.failed {
-		a.losses.sightings[write.txn] = sighting{k, write, read}
+	if t := &a.txns[write.txn]; !t.committed && !t.failed {
+		a.losses.observedAppends[write.txn] = observedAppend{k, write, read}
 	}
 }
 
@@ -68,26 +68,26 @@ const (
 
 // checkFinalReads checks that the final reads of a key contain all committed appends. If there are several final reads,
 // it is enough that one of them contains the value.
-func (a *analysis) checkFinalReads(k *key) {
+func (a *analysis) checkFinalReads(k *keyHistory) {
 	l := &a.losses
-	found := a.zeros(len(k.accesses))
-	var final *access
+	found := a.zeroedScratch(len(k.accesses))
+	var final *keyAccess
 	for i, s := range k.accesses {
-		if s.write || !a.txns[s.txn].final {
+		if s.isAppend || !a.txns[s.txn].isFinalRead {
 			continue
 		}
 		if final == nil || a.txns[s.txn].call > a.txns[final.txn].call {
 			final = &k.accesses[i]
 		}
-		for v := range k.backwards(s.version) {
-			if v.write != none {
+		for v := range k.versionsBackward(s.version) {
+			if v.write != noIndex {
 				found[v.write] = 1
 			}
 		}
 	}
 	var worst commitStatus
 	for i, w := range k.accesses {
-		if _, seen := l.sightings[w.txn]; !w.write || (!a.txns[w.txn].ok && !seen) {
+		if _, seen := l.observedAppends[w.txn]; !w.isAppend || (!a.txns[w.txn].committed && !seen) {
 			continue
 		}
 		f := commitLost
@@ -103,27 +103,27 @@ func (a *analysis) checkFinalReads(k *key) {
 		l.statuses[w.txn] = max(l.statuses[w.txn], f)
 	}
 	if worst == commitNotReadBack {
-		l.unreadKeys++
+		l.numUnreadKeys++
 	}
 }
 
 // recordLoss keeps a loss if it is the earliest so far. The time of a loss is the return of the first later commit that
 // the final read does contain, or else of the final read. That time is needed to look for the cause.
-func (a *analysis) recordLoss(k *key, write, final access) {
+func (a *analysis) recordLoss(k *keyHistory, write, final keyAccess) {
 	at := a.txns[final.txn].ret
-	for v := range k.backwards(final.version) {
-		if v.write == none {
+	for v := range k.versionsBackward(final.version) {
+		if v.write == noIndex {
 			continue
 		}
-		if t := &a.txns[k.accesses[v.write].txn]; t.ok && t.call > a.txns[write.txn].ret {
+		if t := &a.txns[k.accesses[v.write].txn]; t.committed && t.call > a.txns[write.txn].ret {
 			at = min(at, t.ret)
 		}
 	}
-	if l := &a.losses; l.key == nil || at < l.at {
+	if l := &a.losses; l.key == nil || at < l.lossTime {
 		l.key = k
 		l.write = write
 		l.read = final
-		l.at = at
+		l.lossTime = at
 	}
 }
 
@@ -136,21 +136,21 @@ func (a *analysis) durabilityFinding() checker.Finding {
 	all := n[commitKept] + n[commitNotReadBack] + n[commitLost]
 	f := checker.Finding{
 		Name: checker.Durable, Main: true, Verdict: checker.OK,
-		Why:      fmt.Sprintf("%d %s commits kept", n[commitKept], l.commitBasis()),
+		Why:      fmt.Sprintf("%d %s commits kept", n[commitKept], l.describeCommitEvidence()),
 		Evidence: checker.Evidence{N: n[commitKept] + n[commitLost], Unit: "commits read back"},
 	}
 	switch {
 	case n[commitLost] > 0:
 		c := a.explainLoss()
-		c.At = l.at
-		c.Text = fmt.Sprintf("%d of %d %s commits lost: %s", n[commitLost], all, l.commitBasis(), c.Text)
+		c.At = l.lossTime
+		c.Text = fmt.Sprintf("%d of %d %s commits lost: %s", n[commitLost], all, l.describeCommitEvidence(), c.Text)
 		f.Verdict = checker.Illegal
 		f.Why = c.Text
 		f.Conflicts = []checker.Conflict{c}
 	case n[commitNotReadBack] > 0:
 		f.Verdict = checker.Unknown
 		f.Why = fmt.Sprintf("%d of %d %s commits were not read back: %d keys have no final read",
-			n[commitNotReadBack], all, l.commitBasis(), l.unreadKeys)
+			n[commitNotReadBack], all, l.describeCommitEvidence(), l.numUnreadKeys)
 	}
 	return f.RequireEvidence("no transaction with an append committed")
 }
@@ -158,14 +158,14 @@ func (a *analysis) durabilityFinding() checker.Finding {
 // explainLoss describes the earliest loss.
 func (a *analysis) explainLoss() checker.Conflict {
 	l := &a.losses
-	seen, unknown := l.sightings[l.write.txn]
+	seen, unknown := l.observedAppends[l.write.txn]
 	if !unknown {
-		c := a.explainSteps(l.key, "%s and committed, but at the end %s without it", []access{l.write, l.read})
+		c := a.explainSteps(l.key, "%s and committed, but at the end %s without it", []keyAccess{l.write, l.read})
 		c.Label = "lost commit"
 		return c
 	}
-	c := a.explainSteps(seen.key, "%s without a reply, and %s", []access{seen.write, seen.read})
-	missing := a.explainSteps(l.key, "%s, but at the end %s without it", []access{l.write, l.read})
+	c := a.explainSteps(seen.key, "%s without a reply, and %s", []keyAccess{seen.write, seen.read})
+	missing := a.explainSteps(l.key, "%s, but at the end %s without it", []keyAccess{l.write, l.read})
 	c.Label = "lost commit"
 	if seen.write != l.write {
 		c.Label = "partial commit"
@@ -177,8 +177,8 @@ func (a *analysis) explainLoss() checker.Conflict {
 }
 
 // describeCommitEvidence returns a phrase for messages about how the transactions are known to have committed.
-func (l *lossCheck) commitBasis() string {
-	if len(l.sightings) > 0 {
+func (l *lossCheck) describeCommitEvidence() string {
+	if len(l.observedAppends) > 0 {
 		return "acknowledged or observed"
 	}
 	return "acknowledged"

@@ -10,41 +10,41 @@ import (
 
 // A simulatedDatabase is a database that provides exactly one isolation level. Writers lock their keys, and abort if a
 // key is already locked.
-type engine struct {
-	level   Level
-	random  *rand.Rand
-	now     int64
-	lists   []*simulatedList
-	active  []*simulatedList
-	history []Transaction
+type simulatedDatabase struct {
+	level       Level
+	random      *rand.Rand
+	now         int64
+	lists       []*simulatedList
+	activeLists []*simulatedList
+	history     []Transaction
 }
 
 type simulatedList struct {
-	name    string
-	values  []int64
-	times   []int64 // the commit time of each value
-	owner   *session
-	pending []int64 // the uncommitted appends of the transaction that holds the lock
+	name        string
+	values      []int64
+	commitTimes []int64 // the commit time of each value
+	lockHolder  *runningTransaction
+	uncommitted []int64 // the uncommitted appends of the transaction that holds the lock
 }
 
 // A runningTransaction is a transaction in progress in a simulatedDatabase.
-type session struct {
+type runningTransaction struct {
 	Transaction
-	lists    []*simulatedList // the list that each step uses
-	next     int
-	snapshot int64
+	lists        []*simulatedList // the list that each step uses
+	nextStep     int
+	snapshotTime int64
 }
 
 // simulateHistory returns n transactions of the given number of clients, followed by final reads. A key is replaced by
 // a new key after 32 appends.
-func simulate(level Level, seed uint64, n, clients, keys int) []Transaction {
-	e := &engine{level: level, random: rand.New(rand.NewPCG(seed, 1)), active: make([]*simulatedList, keys)}
-	sessions := make([]*session, clients)
+func simulateHistory(level Level, seed uint64, n, clients, keys int) []Transaction {
+	e := &simulatedDatabase{level: level, random: rand.New(rand.NewPCG(seed, 1)), activeLists: make([]*simulatedList, keys)}
+	sessions := make([]*runningTransaction, clients)
 	for begun := 0; len(e.history) < n; e.now++ {
 		i := e.random.IntN(clients)
 		if sessions[i] == nil && begun < n {
 			begun++
-			sessions[i] = e.begin(int64(begun))
+			sessions[i] = e.beginTransaction(int64(begun))
 		} else if sessions[i] != nil && e.advance(sessions[i]) {
 			sessions[i] = nil
 		}
@@ -58,10 +58,10 @@ func simulate(level Level, seed uint64, n, clients, keys int) []Transaction {
 	return e.history
 }
 
-func (e *engine) begin(id int64) *session {
-	s := &session{Transaction: Transaction{ID: id, Call: e.now}, snapshot: e.now}
+func (e *simulatedDatabase) beginTransaction(id int64) *runningTransaction {
+	s := &runningTransaction{Transaction: Transaction{ID: id, Call: e.now}, snapshotTime: e.now}
 	for i := range 1 + e.random.Int64N(4) {
-		slot := &e.active[e.random.IntN(len(e.active))]
+		slot := &e.activeLists[e.random.IntN(len(e.activeLists))]
 		if *slot == nil || len((*slot).values) >= 32 {
 			*slot = &simulatedList{name: "k" + strconv.Itoa(len(e.lists))}
 			e.lists = append(e.lists, *slot)
@@ -73,58 +73,60 @@ func (e *engine) begin(id int64) *session {
 		s.lists = append(s.lists, *slot)
 		s.Steps = append(s.Steps, step)
 	}
-	if e.level == Serializable && !s.writes() {
-		s.snapshot -= 50
+	if e.level == Serializable && !s.hasAppend() {
+		s.snapshotTime -= 50
 	}
 	return s
 }
 
-func (s *session) writes() bool {
+func (s *runningTransaction) hasAppend() bool {
 	return slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Append })
 }
 
 // advance executes a step or the commit, and reports whether the transaction has ended.
-func (e *engine) advance(s *session) bool {
-	changed := func(l *simulatedList) bool { return len(l.times) > 0 && l.times[len(l.times)-1] >= s.snapshot }
-	if s.next == len(s.Steps) {
-		e.end(s, !Implies(e.level, Serializable) || !s.writes() || !slices.ContainsFunc(s.lists, changed))
+func (e *simulatedDatabase) advance(s *runningTransaction) bool {
+	changed := func(l *simulatedList) bool {
+		return len(l.commitTimes) > 0 && l.commitTimes[len(l.commitTimes)-1] >= s.snapshotTime
+	}
+	if s.nextStep == len(s.Steps) {
+		e.endTransaction(s, !Implies(e.level, Serializable) || !s.hasAppend() || !slices.ContainsFunc(s.lists, changed))
 		return true
 	}
-	step := &s.Steps[s.next]
-	l := s.lists[s.next]
-	s.next++
+	step := &s.Steps[s.nextStep]
+	l := s.lists[s.nextStep]
+	s.nextStep++
 	snapshots := Implies(e.level, SnapshotIsolation)
 	switch {
 	case !step.Append:
 		n := len(l.values)
 		if snapshots {
-			n, _ = slices.BinarySearch(l.times, s.snapshot)
+			n, _ = slices.BinarySearch(l.commitTimes, s.snapshotTime)
 		}
 		step.List = l.values[:n:n]
-		if l.owner == s || e.level == ReadUncommitted {
-			step.List = append(step.List, l.pending...)
+		if l.lockHolder == s || e.level == ReadUncommitted {
+			step.List = append(step.List, l.uncommitted...)
 		}
-	case l.owner != nil && l.owner != s, snapshots && changed(l):
-		e.end(s, false)
+	case l.lockHolder != nil && l.lockHolder != s, snapshots && changed(l):
+		e.endTransaction(s, false)
 		return true
 	default:
-		l.owner = s
-		l.pending = append(l.pending, step.Value)
+		l.lockHolder = s
+		l.uncommitted = append(l.uncommitted, step.Value)
 	}
 	return false
 }
 
-func (e *engine) end(s *session, commit bool) {
+func (e *simulatedDatabase) endTransaction(s *runningTransaction, commit bool) {
 	for _, l := range s.lists {
-		if l.owner != s {
+		if l.lockHolder != s {
 			continue
 		}
 		if commit {
-			l.values = append(l.values, l.pending...)
-			l.times = append(l.times, slices.Repeat([]int64{e.now}, len(l.pending))...)
+			l.values = append(l.values, l.uncommitted...)
+			l.commitTimes = append(l.commitTimes, slices.Repeat([]int64{e.now}, len(l.uncommitted))...)
 		}
-		l.owner = nil
-		l.pending = nil
+		l.lockHolder = nil
+		l.uncommitted = nil
 	}
 	s.Return = e.now
 	switch {

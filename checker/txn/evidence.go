@@ -11,59 +11,59 @@ import (
 )
 
 // A keyAccessor is a committed transaction that accessed the key being analyzed.
-type keyUser struct {
+type keyAccessor struct {
 	*transaction
-	writes bool
+	hasAppend bool
 }
 
 // markOverlaps marks the committed transactions that accessed key k concurrently with another transaction, where at
 // least one of the two appended.
-func (a *analysis) markOverlaps(k *key) {
-	users := a.users[:0]
-	for own := range k.byTransaction {
-		if t := &a.txns[own[0].txn]; t.ok && !t.final {
-			users = append(users, keyUser{t, slices.ContainsFunc(own, isWrite)})
+func (a *analysis) markOverlaps(k *keyHistory) {
+	users := a.accessors[:0]
+	for own := range k.accessesByTransaction {
+		if t := &a.txns[own[0].txn]; t.committed && !t.isFinalRead {
+			users = append(users, keyAccessor{t, slices.ContainsFunc(own, isWrite)})
 		}
 	}
-	a.users = users
-	slices.SortFunc(users, func(x, y keyUser) int { return cmp.Compare(x.call, y.call) })
+	a.accessors = users
+	slices.SortFunc(users, func(x, y keyAccessor) int { return cmp.Compare(x.call, y.call) })
 	var lastEnd, lastWriteEnd int64 = math.MinInt64, math.MinInt64
 	for _, u := range users {
-		u.overlaps = u.overlaps || u.call < lastWriteEnd || (u.writes && u.call < lastEnd)
+		u.overlapsConflict = u.overlapsConflict || u.call < lastWriteEnd || (u.hasAppend && u.call < lastEnd)
 		lastEnd = max(lastEnd, u.ret)
-		if u.writes {
+		if u.hasAppend {
 			lastWriteEnd = max(lastWriteEnd, u.ret)
 		}
 	}
 	var nextStart, nextWriteStart int64 = math.MaxInt64, math.MaxInt64
 	for _, u := range slices.Backward(users) {
-		u.overlaps = u.overlaps || nextWriteStart < u.ret || (u.writes && nextStart < u.ret)
+		u.overlapsConflict = u.overlapsConflict || nextWriteStart < u.ret || (u.hasAppend && nextStart < u.ret)
 		nextStart = u.call
-		if u.writes {
+		if u.hasAppend {
 			nextWriteStart = u.call
 		}
 	}
 }
 
 // An isolationEvidence counts the transactions that could have been part of an anomaly.
-type evidence struct {
+type isolationEvidence struct {
 	checker.Evidence
-	text    string
-	missing string // the reason to report if the count is 0
+	text          string
+	missingReason string // the reason to report if the count is 0
 }
 
-func (a *analysis) evidence() (e evidence) {
+func (a *analysis) countEvidence() (e isolationEvidence) {
 	var committed, dependent, concurrent int
 	for i := range a.txns {
 		t := &a.txns[i]
-		if !t.ok || t.final {
+		if !t.committed || t.isFinalRead {
 			continue
 		}
 		committed++
 		if t.hasDependency {
 			dependent++
 		}
-		if t.hasDependency && t.overlaps {
+		if t.hasDependency && t.overlapsConflict {
 			concurrent++
 		}
 	}
@@ -77,11 +77,11 @@ func (a *analysis) evidence() (e evidence) {
 	}
 	switch {
 	case committed == 0:
-		e.missing = "no transaction committed" + anomaly.LastError(a.lastError)
+		e.missingReason = "no transaction committed" + anomaly.LastError(a.lastError)
 	case dependent == 0:
-		e.missing = "no transactions conflicted: none read a key that another appended to"
+		e.missingReason = "no transactions conflicted: none read a key that another appended to"
 	default:
-		e.missing = fmt.Sprintf("none of %d committed transactions conflicted with a concurrent one; "+
+		e.missingReason = fmt.Sprintf("none of %d committed transactions conflicted with a concurrent one; "+
 			"use more clients, a higher rate or fewer keys", committed)
 	}
 	return e

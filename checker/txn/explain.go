@@ -13,7 +13,7 @@ import (
 )
 
 // maxExplainedEdges is the maximum number of a cycle's dependencies that are explained.
-const maxEdges = 24
+const maxExplainedEdges = 24
 
 func (a *analysis) txnName(txn int32) string { return fmt.Sprint("T", a.txns[txn].id) }
 
@@ -26,7 +26,7 @@ func (a *analysis) formatValue(v int64) string {
 
 // String returns the key's name for messages. A numeric name gets the prefix "key ", so that it is not taken for a
 // value.
-func (k *key) String() string {
+func (k *keyHistory) String() string {
 	if strings.Trim(k.name, "-0123456789") == "" {
 		return "key " + k.name
 	}
@@ -35,10 +35,10 @@ func (k *key) String() string {
 
 // formatList formats the list of the version with index at. A long list is abbreviated to its end and the relevant
 // values.
-func (a *analysis) formatList(k *key, at int32, relevant ...int64) string {
+func (a *analysis) formatList(k *keyHistory, at int32, relevant ...int64) string {
 	const maxUnabridged, tailLength, maxShown = 5, 2, 12
 	var words []string
-	for v := range k.backwards(at) {
+	for v := range k.versionsBackward(at) {
 		if k.versions[at].length <= maxUnabridged || len(words) < tailLength ||
 			(len(words) < maxShown && slices.Contains(relevant, v.value)) {
 			words = append(words, a.formatValue(v.value))
@@ -51,8 +51,8 @@ func (a *analysis) formatList(k *key, at int32, relevant ...int64) string {
 }
 
 // describeAccess returns a clause that describes a read or an append, such as "T1 appended 7 to x".
-func (a *analysis) describeAccess(k *key, s access, relevant ...int64) string {
-	if s.write {
+func (a *analysis) describeAccess(k *keyHistory, s keyAccess, relevant ...int64) string {
+	if s.isAppend {
 		return fmt.Sprintf("%s appended %s to %s", a.txnName(s.txn), a.formatValue(s.value), k)
 	}
 	return fmt.Sprintf("%s read %s = %s", a.txnName(s.txn), k, a.formatList(k, s.version, relevant...))
@@ -71,9 +71,9 @@ func (a *analysis) addStep(c *checker.Conflict, txn int32, text string) {
 }
 
 // explainSteps returns a conflict whose text is format, filled in with one clause for each step.
-func (a *analysis) explainSteps(k *key, format string, steps []access, relevant ...int64) (c checker.Conflict) {
+func (a *analysis) explainSteps(k *keyHistory, format string, steps []keyAccess, relevant ...int64) (c checker.Conflict) {
 	for _, s := range steps {
-		if s.write {
+		if s.isAppend {
 			relevant = append(relevant, s.value)
 		}
 	}
@@ -88,27 +88,27 @@ func (a *analysis) explainSteps(k *key, format string, steps []access, relevant 
 }
 
 // recordAnomaly records an anomaly of class c that the given steps prove.
-func (a *analysis) recordAnomaly(c anomalyClass, steps []access, explain func() checker.Conflict) {
-	e := example{anomalyClass: c, size: 2, explain: explain}
-	if c == movedAppend {
+func (a *analysis) recordAnomaly(c anomalyClass, steps []keyAccess, explain func() checker.Conflict) {
+	e := anomalyExample{anomalyClass: c, size: 2, explain: explain}
+	if c == lostBufferedAppend {
 		e.size++ // rank it below a cycle, which explains a lost update better
 	}
 	for _, s := range steps {
-		e.at = max(e.at, a.txns[s.txn].ret)
+		e.detectedAt = max(e.detectedAt, a.txns[s.txn].ret)
 	}
 	a.recordExample(e)
 }
 
 // recordAccessAnomaly records an anomaly of class c that the given accesses to key k prove. format has one %s for each
 // access.
-func (a *analysis) recordSteps(c anomalyClass, k *key, format string, steps ...access) {
+func (a *analysis) recordAccessAnomaly(c anomalyClass, k *keyHistory, format string, steps ...keyAccess) {
 	a.recordAnomaly(c, steps, func() checker.Conflict { return a.explainSteps(k, format, steps) })
 }
 
 // recordDivergentReads records an anomaly in which two reads of key k share a prefix, and then continue with the
 // different versions x and y.
-func (a *analysis) recordFork(anomaly anomalyClass, k *key, x, y *version) {
-	reads := []access{k.accesses[x.reader], k.accesses[y.reader]}
+func (a *analysis) recordDivergentReads(anomaly anomalyClass, k *keyHistory, x, y *listVersion) {
+	reads := []keyAccess{k.accesses[x.reader], k.accesses[y.reader]}
 	a.recordAnomaly(anomaly, reads, func() checker.Conflict {
 		c := a.explainSteps(k, "%s and %s", reads, x.value, y.value)
 		c.Text += fmt.Sprintf(", which have %s and %s at position %d", a.formatValue(x.value),
@@ -120,20 +120,20 @@ func (a *analysis) recordFork(anomaly anomalyClass, k *key, x, y *version) {
 
 // explainUndoneCommit returns a remark if version v's last append has an unknown outcome, was read, and is missing from
 // a later read. Otherwise it returns "".
-func (a *analysis) explainUndoneCommit(k *key, v *version) string {
-	if v.write == none {
+func (a *analysis) explainUndoneCommit(k *keyHistory, v *listVersion) string {
+	if v.write == noIndex {
 		return ""
 	}
 	writer := k.accesses[v.write].txn
 	first := k.accesses[v.reader]
 	last := first
 	for _, s := range k.accesses {
-		if !s.write && a.txns[s.txn].call > a.txns[last.txn].call {
+		if !s.isAppend && a.txns[s.txn].call > a.txns[last.txn].call {
 			last = s
 		}
 	}
-	gone := a.txns[last.txn].call > a.txns[first.txn].ret && !k.contains(last.version, v.value)
-	if !gone || a.txns[writer].ok || a.txns[writer].failed {
+	gone := a.txns[last.txn].call > a.txns[first.txn].ret && !k.versionContains(last.version, v.value)
+	if !gone || a.txns[writer].committed || a.txns[writer].failed {
 		return ""
 	}
 	return fmt.Sprintf("; %s appended %s with an unknown outcome, and the last read lacks it, so %s probably saw a "+
@@ -141,8 +141,8 @@ func (a *analysis) explainUndoneCommit(k *key, v *version) string {
 }
 
 // recordUnwrittenValue records that a read returned the last value of version v, which no transaction appended.
-func (a *analysis) recordUnwritten(k *key, v *version) {
-	reads := []access{k.accesses[v.reader]}
+func (a *analysis) recordUnwrittenValue(k *keyHistory, v *listVersion) {
+	reads := []keyAccess{k.accesses[v.reader]}
 	a.recordAnomaly(unwrittenValue, reads, func() checker.Conflict {
 		c := a.explainSteps(k, "%s", reads, v.value)
 		c.Text += ", but no transaction appended " + a.formatValue(v.value) + " to it"
@@ -151,27 +151,27 @@ func (a *analysis) recordUnwritten(k *key, v *version) {
 }
 
 func (a *analysis) recordCycle(c anomalyClass, cycle []edge) {
-	e := example{anomalyClass: c, size: len(cycle), explain: func() checker.Conflict { return a.explainCycle(cycle) }}
+	e := anomalyExample{anomalyClass: c, size: len(cycle), explain: func() checker.Conflict { return a.explainCycle(cycle) }}
 	for _, d := range cycle {
-		e.at = max(e.at, a.txns[d.from].ret)
+		e.detectedAt = max(e.detectedAt, a.txns[d.from].ret)
 	}
 	a.recordExample(e)
 }
 
 func (a *analysis) explainCycle(cycle []edge) (c checker.Conflict) {
 	var names []string
-	for _, e := range cycle[:min(len(cycle), maxEdges)] {
+	for _, e := range cycle[:min(len(cycle), maxExplainedEdges)] {
 		names = append(names, a.txnName(e.from))
 		a.addStep(&c, e.from, a.describeEdge(e))
 	}
-	if len(cycle) > maxEdges {
+	if len(cycle) > maxExplainedEdges {
 		c.Text = fmt.Sprintf("%d transactions each precede the next in a cycle, of which the first %d are listed",
-			len(cycle), maxEdges)
+			len(cycle), maxExplainedEdges)
 		return c
 	}
 	for _, e := range cycle {
-		d := checker.Dependency{Name: a.txnName(e.from), Steps: a.stepsOf(e.from), Kind: e.kind.String()}
-		if e.key != none {
+		d := checker.Dependency{Name: a.txnName(e.from), Steps: a.describeSteps(e.from), Kind: e.kind.String()}
+		if e.key != noIndex {
 			d.Key = a.keys[e.key].String()
 		}
 		c.Cycle = append(c.Cycle, d)
@@ -187,18 +187,18 @@ func (a *analysis) explainCycle(cycle []edge) (c checker.Conflict) {
 // describeEdge returns a sentence that explains a dependency.
 func (a *analysis) describeEdge(e edge) string {
 	second := a.txnName(e.to)
-	if e.kind == realtime {
+	if e.kind == realTimeEdge {
 		return fmt.Sprintf("%s committed before %s began", a.txnName(e.from), second)
 	}
 	k := a.keys[e.key]
 	for _, x := range k.accessesOf(e.from) {
 		for _, y := range k.accessesOf(e.to) {
 			switch {
-			case e.kind == ww && x.write && y.write && k.appendedBefore(x, y):
+			case e.kind == writeWriteEdge && x.isAppend && y.isAppend && k.appendedBefore(x, y):
 				return fmt.Sprintf("%s before %s appended %s", a.describeAccess(k, x), second, a.formatValue(y.value))
-			case e.kind == wr && x.write && !y.write && y.version != 0 && k.versions[y.version].value == x.value:
+			case e.kind == writeReadEdge && x.isAppend && !y.isAppend && y.version != 0 && k.versions[y.version].value == x.value:
 				return fmt.Sprintf("%s, and %s read it", a.describeAccess(k, x), second)
-			case e.kind == rw && !x.write && y.write && !k.contains(x.version, y.value):
+			case e.kind == readWriteEdge && !x.isAppend && y.isAppend && !k.versionContains(x.version, y.value):
 				return fmt.Sprintf("%s, without the %s that %s appended", a.describeAccess(k, x),
 					a.formatValue(y.value), second)
 			}
@@ -209,13 +209,13 @@ func (a *analysis) describeEdge(e edge) string {
 }
 
 // appendedBefore reports whether append x precedes append y: x was read, and y was either never read or read after x.
-func (k *key) appendedBefore(x, y access) bool {
-	return x.version != none && (y.version == none || k.contains(y.version, x.value))
+func (k *keyHistory) appendedBefore(x, y keyAccess) bool {
+	return x.version != noIndex && (y.version == noIndex || k.versionContains(y.version, x.value))
 }
 
 // versionContains reports whether the list of the version with index at contains value.
-func (k *key) contains(at int32, value int64) bool {
-	for v := range k.backwards(at) {
+func (k *keyHistory) versionContains(at int32, value int64) bool {
+	for v := range k.versionsBackward(at) {
 		if v.value == value {
 			return true
 		}
@@ -224,7 +224,7 @@ func (k *key) contains(at int32, value int64) bool {
 }
 
 // describeSteps returns descriptions of a transaction's steps on all keys, in their original order.
-func (a *analysis) stepsOf(txn int32) (steps []string) {
+func (a *analysis) describeSteps(txn int32) (steps []string) {
 	texts := map[int32]string{}
 	for _, k := range a.keys {
 		if txn < k.accesses[0].txn || txn > k.accesses[len(k.accesses)-1].txn {
@@ -237,7 +237,7 @@ func (a *analysis) stepsOf(txn int32) (steps []string) {
 	for _, i := range slices.Sorted(maps.Keys(texts)) {
 		steps = append(steps, texts[i])
 	}
-	if !a.txns[txn].ok {
+	if !a.txns[txn].committed {
 		steps = append(steps, "outcome unknown, but its append was read")
 	}
 	return steps

@@ -13,44 +13,44 @@ import (
 
 // An anomalyClass is a kind of isolation anomaly.
 type anomalyClass struct {
-	label, code string // the common name and the formal name
-	level       Level  // the weakest level that forbids the anomaly
+	label, formalName string // the common name and the formal name
+	level             Level  // the weakest level that forbids the anomaly
 }
 
 // These anomalies can be detected from the accesses to a single key.
 var (
-	unwrittenValue    = anomalyClass{"unwritten value", "garbage-read", ReadUncommitted}
-	duplicateValue    = anomalyClass{"duplicate value", "duplicate-elements", ReadUncommitted}
-	abortedRead       = anomalyClass{"aborted read", "G1a", ReadCommitted}
-	intermediateRead  = anomalyClass{"intermediate read", "G1b", ReadCommitted}
-	incompatibleReads = anomalyClass{"incompatible reads", "incompatible-order", ReadCommitted}
-	skippedAppend     = anomalyClass{"appends out of order", "incompatible-order", ReadCommitted}
-	futureRead        = anomalyClass{"read of a later step", "future-read", ReadCommitted}
-	ownWriteNotRead   = anomalyClass{"own write not read", "internal", SnapshotIsolation}
-	nonRepeatableRead = anomalyClass{"non-repeatable read", "internal", SnapshotIsolation}
-	movedAppend       = anomalyClass{"lost update", "incompatible-order", SnapshotIsolation}
-	lostUpdate        = anomalyClass{"lost update", "G-single", SnapshotIsolation}
+	unwrittenValue     = anomalyClass{"unwritten value", "garbage-read", ReadUncommitted}
+	duplicateValue     = anomalyClass{"duplicate value", "duplicate-elements", ReadUncommitted}
+	abortedRead        = anomalyClass{"aborted read", "G1a", ReadCommitted}
+	intermediateRead   = anomalyClass{"intermediate read", "G1b", ReadCommitted}
+	incompatibleReads  = anomalyClass{"incompatible reads", "incompatible-order", ReadCommitted}
+	appendsOutOfOrder  = anomalyClass{"appends out of order", "incompatible-order", ReadCommitted}
+	futureRead         = anomalyClass{"read of a later step", "future-read", ReadCommitted}
+	ownWriteNotRead    = anomalyClass{"own write not read", "internal", SnapshotIsolation}
+	nonRepeatableRead  = anomalyClass{"non-repeatable read", "internal", SnapshotIsolation}
+	lostBufferedAppend = anomalyClass{"lost update", "incompatible-order", SnapshotIsolation}
+	lostUpdate         = anomalyClass{"lost update", "G-single", SnapshotIsolation}
 )
 
 // An anomalyExample is the clearest anomaly found of one class: the smallest, and the earliest if several are equally
 // small.
-type example struct {
+type anomalyExample struct {
 	anomalyClass
-	size    int
-	at      int64
-	explain func() checker.Conflict
+	size       int
+	detectedAt int64
+	explain    func() checker.Conflict
 }
 
 // An analysis holds the working state of one call of [Checker.Findings].
 type analysis struct {
 	*Checker
-	graph    graph
-	examples []example
+	graph    dependencyGraph
+	examples []anomalyExample
 	losses   lossCheck
 
 	// These buffers are reused for each key.
 	indexes, counts []int32
-	users           []keyUser
+	accessors       []keyAccessor
 }
 
 // Findings returns a finding for each isolation level, and a finding for durability if there are final reads. A finding
@@ -61,57 +61,57 @@ func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checke
 		if levelRank(level) < 0 {
 			return nil, fmt.Errorf("unknown isolation level %q: want one of %q", level, history.Isolations)
 		}
-		if c.malformed != "" {
-			all = append(all, anomaly.Malformed(string(level), c.malformed))
+		if c.malformedReason != "" {
+			all = append(all, anomaly.Malformed(string(level), c.malformedReason))
 		}
 	}
 	if all != nil {
 		return all, nil
 	}
-	a := &analysis{Checker: c, graph: graph{head: make([]int32, len(c.txns), 2*len(c.txns)+len(c.keys))}}
-	a.losses = lossCheck{statuses: make([]commitStatus, len(c.txns)), sightings: map[int32]sighting{}}
+	a := &analysis{Checker: c, graph: dependencyGraph{head: make([]int32, len(c.txns), 2*len(c.txns)+len(c.keys))}}
+	a.losses = lossCheck{statuses: make([]commitStatus, len(c.txns)), observedAppends: map[int32]observedAppend{}}
 	for _, k := range c.keys {
 		if err := cmp.Or(ctx.Err(), a.findWriters(k)); err != nil {
 			return nil, err
 		}
-		a.checkForks(k)
+		a.checkDivergentReads(k)
 		ordered := a.checkVersions(k)
 		a.checkReads(k, ordered)
-		a.checkUpdates(k, ordered)
+		a.checkLostUpdates(k, ordered)
 		a.addDependencies(k, ordered)
 		a.markOverlaps(k)
-		a.recordSightings(k)
+		a.recordObservedAppends(k)
 	}
 	for _, k := range c.keys {
 		a.checkFinalReads(k)
 	}
 	if !c.opt.NoRealTime {
-		a.addRealTime()
+		a.addRealTimeEdges()
 	}
 	if err := a.findCycles(ctx); err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(a.examples, func(x, y example) int {
-		return cmp.Or(levelRank(x.level)-levelRank(y.level), x.size-y.size, cmp.Compare(x.at, y.at))
+	slices.SortStableFunc(a.examples, func(x, y anomalyExample) int {
+		return cmp.Or(levelRank(x.level)-levelRank(y.level), x.size-y.size, cmp.Compare(x.detectedAt, y.detectedAt))
 	})
 	for _, level := range c.opt.Levels {
-		all = append(all, a.finding(level))
+		all = append(all, a.levelFinding(level))
 	}
 	switch durable := a.durabilityFinding(); {
 	case durable.Verdict == checker.Illegal:
 		all = slices.Insert(all, 0, durable)
-	case c.opt.Durability || slices.ContainsFunc(c.txns, func(t transaction) bool { return t.final }):
+	case c.opt.Durability || slices.ContainsFunc(c.txns, func(t transaction) bool { return t.isFinalRead }):
 		all = append(all, durable)
 	}
 	return all, nil
 }
 
 // recordExample keeps e if it is the clearest example of its class so far.
-func (a *analysis) recordExample(e example) {
-	i := slices.IndexFunc(a.examples, func(old example) bool { return old.anomalyClass == e.anomalyClass })
+func (a *analysis) recordExample(e anomalyExample) {
+	i := slices.IndexFunc(a.examples, func(old anomalyExample) bool { return old.anomalyClass == e.anomalyClass })
 	if i < 0 {
 		a.examples = append(a.examples, e)
-	} else if old := &a.examples[i]; e.size < old.size || (e.size == old.size && e.at < old.at) {
+	} else if old := &a.examples[i]; e.size < old.size || (e.size == old.size && e.detectedAt < old.detectedAt) {
 		*old = e
 	}
 }
@@ -129,9 +129,9 @@ func (a *analysis) strongestLevel() string {
 	return string(history.Isolations[levelRank(a.examples[0].level)-1])
 }
 
-func (a *analysis) finding(level Level) checker.Finding {
+func (a *analysis) levelFinding(level Level) checker.Finding {
 	f := checker.Finding{Name: string(level), Main: true, Verdict: checker.OK}
-	evidence := a.evidence()
+	evidence := a.countEvidence()
 	f.Evidence = evidence.Evidence
 	for _, e := range a.examples {
 		shown := slices.ContainsFunc(f.Conflicts, func(c checker.Conflict) bool { return c.Label == e.label })
@@ -140,9 +140,9 @@ func (a *analysis) finding(level Level) checker.Finding {
 		}
 		c := e.explain()
 		c.Label = e.label
-		c.Anomaly = e.code
-		c.At = e.at
-		c.Text += " (" + e.code + ")"
+		c.Anomaly = e.formalName
+		c.At = e.detectedAt
+		c.Text += " (" + e.formalName + ")"
 		f.Conflicts = append(f.Conflicts, c)
 	}
 	switch {
@@ -158,5 +158,5 @@ func (a *analysis) finding(level Level) checker.Finding {
 	if f.Verdict == checker.Illegal || f.Evidence.N > 0 {
 		f.Strongest = a.strongestLevel()
 	}
-	return f.RequireEvidence(evidence.missing)
+	return f.RequireEvidence(evidence.missingReason)
 }

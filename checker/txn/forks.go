@@ -1,22 +1,22 @@
 package txn
 
-// checkForks reports the places at which two reads of a key share a prefix and then differ.
+// checkDivergentReads reports the places at which two reads of a key share a prefix and then differ.
 //
 // A store may buffer appends until the commit. A transaction then reads its own appends at the end of the list, while
 // the commit installs them at a later position, which no read has to show. Read committed allows this kind of lost
 // update, but no other fork.
-func (a *analysis) checkForks(k *key) {
-	if k.forks == nil {
+func (a *analysis) checkDivergentReads(k *keyHistory) {
+	if k.otherChildren == nil {
 		return
 	}
 	// shared is set for each version that a read returned, not counting the reader's own latest appends.
 	shared := make([]bool, len(k.versions))
 	for _, read := range k.accesses {
-		if read.write {
+		if read.isAppend {
 			continue
 		}
 		at := read.version
-		for k.writer(at) == read.txn && k.accesses[k.versions[at].write].step < read.step {
+		for k.writerTxn(at) == read.txn && k.accesses[k.versions[at].write].step < read.step {
 			at = k.versions[at].parent
 		}
 		for ; at != 0 && !shared[at]; at = k.versions[at].parent {
@@ -24,22 +24,22 @@ func (a *analysis) checkForks(k *key) {
 		}
 	}
 	for _, parent := range k.versions {
-		var first *version // the first child version that buffered appends do not explain
+		var first *listVersion // the first child version that buffered appends do not explain
 		for at := parent.child; at != 0; at = k.versions[at].sibling {
 			v := &k.versions[at]
 			switch {
 			case !shared[at]:
 				// The writer counts as evidence, because its read could have shown the other append.
-				a.txns[k.writer(at)].hasDependency = true
+				a.txns[k.writerTxn(at)].hasDependency = true
 				other := parent.child
 				if other == at {
 					other = v.sibling
 				}
 				if other != 0 {
-					a.recordFork(movedAppend, k, v, &k.versions[other])
+					a.recordDivergentReads(lostBufferedAppend, k, v, &k.versions[other])
 				}
 			case first != nil:
-				a.recordFork(incompatibleReads, k, first, v)
+				a.recordDivergentReads(incompatibleReads, k, first, v)
 			default:
 				first = v
 			}

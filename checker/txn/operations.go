@@ -32,8 +32,8 @@ func (c *Checker) Add(op *checker.Operation) {
 	if !ok && op.Error != c.lastError {
 		c.lastError = strings.Clone(op.Error)
 	}
-	if !d.scan(string(op.Data), ok) {
-		c.malformed = cmp.Or(c.malformed, d.unmarshal(op))
+	if !d.scanFast(string(op.Data), ok) {
+		c.malformedReason = cmp.Or(c.malformedReason, d.unmarshal(op))
 	}
 	c.AddTransaction(&Transaction{
 		ID: op.ID, Call: op.Call, Return: op.Return, Outcome: op.Outcome, Node: op.Node,
@@ -42,14 +42,14 @@ func (c *Checker) Add(op *checker.Operation) {
 }
 
 // A payloadDecoder parses transaction payloads into buffers that it reuses.
-type decoder struct {
+type payloadDecoder struct {
 	steps  []Step
 	values []int64
 	rest   string
 }
 
 // unmarshal is the slow path, which parses any JSON payload. It returns a description of what is malformed, or "".
-func (d *decoder) unmarshal(op *checker.Operation) (problem string) {
+func (d *payloadDecoder) unmarshal(op *checker.Operation) (problem string) {
 	d.steps = d.steps[:0]
 	var request Request
 	if err := op.Data.Decode(&request, nil); err != nil || (request.Steps == nil && op.Outcome != history.Fail) {
@@ -77,22 +77,22 @@ func (d *decoder) unmarshal(op *checker.Operation) (problem string) {
 	return ""
 }
 
-// scan is the fast path for payloads in exactly the form that brownout's own clients write. It returns false for any
+// scanFast is the fast path for payloads in exactly the form that brownout's own clients write. It returns false for any
 // other form.
-func (d *decoder) scan(data string, committed bool) bool {
-	*d = decoder{steps: d.steps[:0], values: d.values[:0], rest: data}
-	if !d.skip(`{"request":{"steps":[`) {
+func (d *payloadDecoder) scanFast(data string, committed bool) bool {
+	*d = payloadDecoder{steps: d.steps[:0], values: d.values[:0], rest: data}
+	if !d.skipPrefix(`{"request":{"steps":[`) {
 		return false
 	}
-	for more := true; more; more = d.skip(",") {
-		if !d.step() {
+	for more := true; more; more = d.skipPrefix(",") {
+		if !d.parseStep() {
 			return false
 		}
 	}
 	if !committed {
 		return d.rest == "]}}"
 	}
-	if !d.skip(`]},"reply":{"reads":`) {
+	if !d.skipPrefix(`]},"reply":{"reads":`) {
 		return false
 	}
 	separator := "["
@@ -101,7 +101,7 @@ func (d *decoder) scan(data string, committed bool) bool {
 			continue
 		}
 		from := len(d.values)
-		if !d.skip(separator) || !d.list() {
+		if !d.skipPrefix(separator) || !d.parseList() {
 			return false
 		}
 		d.steps[i].List = d.values[from:]
@@ -113,37 +113,37 @@ func (d *decoder) scan(data string, committed bool) bool {
 	return d.rest == "]}}"
 }
 
-func (d *decoder) step() (ok bool) {
-	s := Step{Append: d.skip(`{"op":"append","key":"`)}
-	if !s.Append && !d.skip(`{"op":"read","key":"`) {
+func (d *payloadDecoder) parseStep() (ok bool) {
+	s := Step{Append: d.skipPrefix(`{"op":"append","key":"`)}
+	if !s.Append && !d.skipPrefix(`{"op":"read","key":"`) {
 		return false
 	}
 	s.Key, d.rest, ok = strings.Cut(d.rest, `"`)
-	if d.skip(`,"value":`) {
-		s.Value, ok = d.number()
+	if d.skipPrefix(`,"value":`) {
+		s.Value, ok = d.parseNumber()
 	}
 	d.steps = append(d.steps, s)
-	return ok && !strings.Contains(s.Key, `\`) && d.skip("}")
+	return ok && !strings.Contains(s.Key, `\`) && d.skipPrefix("}")
 }
 
-func (d *decoder) list() bool {
-	if d.skip("null") || d.skip("[]") {
+func (d *payloadDecoder) parseList() bool {
+	if d.skipPrefix("null") || d.skipPrefix("[]") {
 		return true
 	}
-	if !d.skip("[") {
+	if !d.skipPrefix("[") {
 		return false
 	}
-	for more := true; more; more = d.skip(",") {
-		value, ok := d.number()
+	for more := true; more; more = d.skipPrefix(",") {
+		value, ok := d.parseNumber()
 		if !ok {
 			return false
 		}
 		d.values = append(d.values, value)
 	}
-	return d.skip("]")
+	return d.skipPrefix("]")
 }
 
-func (d *decoder) number() (int64, bool) {
+func (d *payloadDecoder) parseNumber() (int64, bool) {
 	n := 0
 	for n < len(d.rest) && d.rest[n] >= '0' && d.rest[n] <= '9' {
 		n++
@@ -153,7 +153,7 @@ func (d *decoder) number() (int64, bool) {
 	return int64(value), err == nil
 }
 
-func (d *decoder) skip(prefix string) (found bool) {
+func (d *payloadDecoder) skipPrefix(prefix string) (found bool) {
 	d.rest, found = strings.CutPrefix(d.rest, prefix)
 	return found
 }

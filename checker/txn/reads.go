@@ -10,10 +10,10 @@ import (
 
 // findWriters links each version to the append of its last value. It returns an error if a value was appended twice,
 // except that the value of a failed append may be used again.
-func (a *analysis) findWriters(k *key) error {
+func (a *analysis) findWriters(k *keyHistory) error {
 	writes := a.indexes[:0]
 	for i, w := range k.accesses {
-		if w.write {
+		if w.isAppend {
 			writes = append(writes, int32(i))
 		}
 	}
@@ -48,8 +48,8 @@ func (a *analysis) findWriters(k *key) error {
 	return nil
 }
 
-// zeros returns a scratch slice of n zeros, which is valid until the next call.
-func (a *analysis) zeros(n int) []int32 {
+// zeroedScratch returns a scratch slice of n zeros, which is valid until the next call.
+func (a *analysis) zeroedScratch(n int) []int32 {
 	a.counts = slices.Grow(a.counts[:0], n)[:n]
 	clear(a.counts)
 	return a.counts
@@ -57,18 +57,18 @@ func (a *analysis) zeros(n int) []int32 {
 
 // checkVersions checks the lists that were read. It reports whether they agree on one order of the key's appends. If
 // so, the index of a version equals its length. If not, the history violates snapshot isolation.
-func (a *analysis) checkVersions(k *key) (ordered bool) {
-	ordered = k.forks == nil
-	report := func(c anomalyClass, format string, steps ...access) {
+func (a *analysis) checkVersions(k *keyHistory) (ordered bool) {
+	ordered = k.otherChildren == nil
+	report := func(c anomalyClass, format string, steps ...keyAccess) {
 		ordered = false
-		a.recordSteps(c, k, format, steps...)
+		a.recordAccessAnomaly(c, k, format, steps...)
 	}
-	inList := a.zeros(len(k.accesses)) // for each append, how often its value occurs in the current list
-	k.walk(func(v *version) {
+	inList := a.zeroedScratch(len(k.accesses)) // for each append, how often its value occurs in the current list
+	k.walkVersions(func(v *listVersion) {
 		read := k.accesses[v.reader]
-		if v.write == none {
+		if v.write == noIndex {
 			ordered = false
-			a.recordUnwritten(k, v)
+			a.recordUnwrittenValue(k, v)
 			return
 		}
 		w := k.accesses[v.write]
@@ -78,11 +78,11 @@ func (a *analysis) checkVersions(k *key) (ordered bool) {
 			report(duplicateValue, "%s once, but %s, which has it twice", w, read)
 		case a.txns[w.txn].failed:
 			report(abortedRead, "%s and failed, but %s", w, read)
-		case previous != none && inList[previous] == 0:
-			report(skippedAppend, "%s and then %s, but %s", k.accesses[previous], w, read)
+		case previous != noIndex && inList[previous] == 0:
+			report(appendsOutOfOrder, "%s and then %s, but %s", k.accesses[previous], w, read)
 		}
-	}, func(v *version) {
-		if v.write != none {
+	}, func(v *listVersion) {
+		if v.write != noIndex {
 			inList[v.write]--
 		}
 	})
@@ -91,29 +91,29 @@ func (a *analysis) checkVersions(k *key) (ordered bool) {
 
 // checkReads compares each read with the other steps of its transaction, and with the steps of the transaction that
 // appended its last value.
-func (a *analysis) checkReads(k *key, ordered bool) {
-	for own := range k.byTransaction {
-		previous := none // the index of the transaction's previous read
-		longest := none  // the index of the transaction's longest read so far
+func (a *analysis) checkReads(k *keyHistory, ordered bool) {
+	for own := range k.accessesByTransaction {
+		previous := noIndex // the index of the transaction's previous read
+		longest := noIndex  // the index of the transaction's longest read so far
 		for i, s := range own {
-			if s.write {
-				if longest != none && k.readContains(own[longest], s, ordered) {
-					a.recordSteps(futureRead, k, "%s before %s", own[longest], s)
+			if s.isAppend {
+				if longest != noIndex && k.readContains(own[longest], s, ordered) {
+					a.recordAccessAnomaly(futureRead, k, "%s before %s", own[longest], s)
 				}
 				continue
 			}
-			if w := k.versions[s.version].write; w != none && k.accesses[w].txn != s.txn {
-				if next := k.adjacentAppend(w, 1); next != none {
-					a.recordSteps(intermediateRead, k, "%s and then %s, and between the two %s", k.accesses[w],
+			if w := k.versions[s.version].write; w != noIndex && k.accesses[w].txn != s.txn {
+				if next := k.adjacentAppend(w, 1); next != noIndex {
+					a.recordAccessAnomaly(intermediateRead, k, "%s and then %s, and between the two %s", k.accesses[w],
 						k.accesses[next], s)
 				}
 			}
 			base, ok := a.withoutOwnAppends(k, s, own[previous+1:i])
-			if ok && previous != none && base != own[previous].version {
-				a.recordSteps(nonRepeatableRead, k, "%s, and later %s", own[previous], s)
+			if ok && previous != noIndex && base != own[previous].version {
+				a.recordAccessAnomaly(nonRepeatableRead, k, "%s, and later %s", own[previous], s)
 			}
 			previous = i
-			if longest == none || k.versions[s.version].length > k.versions[own[longest].version].length {
+			if longest == noIndex || k.versions[s.version].length > k.versions[own[longest].version].length {
 				longest = i
 			}
 		}
@@ -121,20 +121,20 @@ func (a *analysis) checkReads(k *key, ordered bool) {
 }
 
 // readContains reports whether a read returned the value of an append.
-func (k *key) readContains(read, write access, ordered bool) bool {
+func (k *keyHistory) readContains(read, write keyAccess, ordered bool) bool {
 	if ordered {
-		return write.version != none && write.version <= read.version
+		return write.version != noIndex && write.version <= read.version
 	}
-	return k.contains(read.version, write.value)
+	return k.versionContains(read.version, write.value)
 }
 
 // withoutOwnAppends returns a read's version without the transaction's own appends. If the read does not end in those
 // appends, it records an anomaly and returns false.
-func (a *analysis) withoutOwnAppends(k *key, read access, appends []access) (at int32, ok bool) {
+func (a *analysis) withoutOwnAppends(k *keyHistory, read keyAccess, appends []keyAccess) (at int32, ok bool) {
 	at = read.version
 	for _, w := range slices.Backward(appends) {
 		if at == 0 || k.versions[at].value != w.value {
-			a.recordSteps(ownWriteNotRead, k, "%s, but then %s, which does not end in its own appends", w, read)
+			a.recordAccessAnomaly(ownWriteNotRead, k, "%s, but then %s, which does not end in its own appends", w, read)
 			return 0, false
 		}
 		at = k.versions[at].parent
@@ -144,10 +144,10 @@ func (a *analysis) withoutOwnAppends(k *key, read access, appends []access) (at 
 
 // checkLostUpdates finds two transactions that read the same version and then appended. Either order of their appends
 // closes a cycle with one read-write dependency, so the order need not be known.
-func (a *analysis) checkUpdates(k *key, ordered bool) {
+func (a *analysis) checkLostUpdates(k *keyHistory, ordered bool) {
 	// updater holds, for each version, 1 + the index of the first transaction that read it and then appended.
-	updater := a.zeros(len(k.versions))
-	for own := range k.byTransaction {
+	updater := a.zeroedScratch(len(k.versions))
+	for own := range k.accessesByTransaction {
 		i := slices.IndexFunc(own, isWrite)
 		if i <= 0 {
 			continue
@@ -163,12 +163,12 @@ func (a *analysis) checkUpdates(k *key, ordered bool) {
 		other := k.accessesOf(updater[base] - 1)
 		first := other[slices.IndexFunc(other, isWrite)]
 		second := own[i]
-		if first.version == none || (second.version != none && second.version < first.version) {
+		if first.version == noIndex || (second.version != noIndex && second.version < first.version) {
 			first, second = second, first
 		}
-		cycle := []edge{{second.txn, first.txn, k.index, rw}, {first.txn, second.txn, k.index, rw}}
-		if ordered && first.version != none && second.version != none {
-			cycle[1].kind = ww
+		cycle := []edge{{second.txn, first.txn, k.index, readWriteEdge}, {first.txn, second.txn, k.index, readWriteEdge}}
+		if ordered && first.version != noIndex && second.version != noIndex {
+			cycle[1].kind = writeWriteEdge
 		}
 		a.recordCycle(lostUpdate, cycle)
 	}

@@ -62,27 +62,27 @@ func Check(ctx context.Context, all []Transaction, opt Options) ([]checker.Findi
 
 // A Checker is a [checker.Checker] for transactions. It accepts them in any order.
 type Checker struct {
-	opt       Options
-	txns      []transaction
-	keys      []*key
-	byName    map[string]*key
-	decoder   decoder
-	malformed string // describes the first malformed payload, or ""
-	lastError string
+	opt             Options
+	txns            []transaction
+	keys            []*keyHistory
+	keysByName      map[string]*keyHistory
+	decoder         payloadDecoder
+	malformedReason string // describes the first malformed payload, or ""
+	lastError       string
 }
 
 // noIndex stands for a missing index.
-const none = -1
+const noIndex = -1
 
 // A transaction is the compact form of a [Transaction]. Its steps are stored with the keys.
 type transaction struct {
-	id, call, ret int64
-	node          unique.Handle[string] // the node that served the transaction, or the zero value if that is unknown
-	ok, failed    bool                  // both are false if the outcome is unknown
-	final         bool
+	id, call, ret     int64
+	node              unique.Handle[string] // the node that served the transaction, or the zero value if that is unknown
+	committed, failed bool                  // both are false if the outcome is unknown
+	isFinalRead       bool
 	// hasDependency is set if the transaction has a dependency on another transaction. overlapsConflict is set if it
 	// ran concurrently with a conflicting commit.
-	hasDependency, overlaps bool
+	hasDependency, overlapsConflict bool
 }
 
 // New returns an empty checker.
@@ -90,38 +90,38 @@ func New(opt Options) *Checker {
 	if len(opt.Levels) == 0 {
 		opt.Levels = []Level{Serializable}
 	}
-	return &Checker{opt: opt, byName: map[string]*key{}}
+	return &Checker{opt: opt, keysByName: map[string]*keyHistory{}}
 }
 
 // AddTransaction adds a transaction. It retains no reference to t.
 func (c *Checker) AddTransaction(t *Transaction) {
 	kept := transaction{
-		id: t.ID, call: t.Call, ret: max(t.Call, t.Return), final: t.Final,
-		ok: t.Outcome == history.OK, failed: t.Outcome == history.Fail,
+		id: t.ID, call: t.Call, ret: max(t.Call, t.Return), isFinalRead: t.Final,
+		committed: t.Outcome == history.OK, failed: t.Outcome == history.Fail,
 	}
 	if t.Node != "" {
 		kept.node = unique.Make(t.Node)
 	}
 	for i := range t.Steps {
 		s := &t.Steps[i]
-		if !s.Append && !kept.ok {
+		if !s.Append && !kept.committed {
 			continue
 		}
-		k := c.key(s.Key)
-		a := access{txn: int32(len(c.txns)), step: int32(i), version: none, value: s.Value, write: s.Append}
+		k := c.getOrCreateKey(s.Key)
+		a := keyAccess{txn: int32(len(c.txns)), step: int32(i), version: noIndex, value: s.Value, isAppend: s.Append}
 		if !s.Append {
-			a.version = k.intern(s.List)
+			a.version = k.internList(s.List)
 		}
 		k.accesses = appendGrow(k.accesses, a)
 	}
 	c.txns = appendGrow(c.txns, kept)
 }
 
-func (c *Checker) key(name string) *key {
-	k := c.byName[name]
+func (c *Checker) getOrCreateKey(name string) *keyHistory {
+	k := c.keysByName[name]
 	if k == nil {
-		k = &key{name: strings.Clone(name), index: int32(len(c.keys)), versions: []version{{write: none}}}
-		c.byName[k.name] = k
+		k = &keyHistory{name: strings.Clone(name), index: int32(len(c.keys)), versions: []listVersion{{write: noIndex}}}
+		c.keysByName[k.name] = k
 		c.keys = append(c.keys, k)
 	}
 	return k

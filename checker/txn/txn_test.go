@@ -43,7 +43,7 @@ func parseScript(text string) (all []Transaction) {
 }
 
 // findingAtLevel checks a history at one isolation level, and returns the finding for that level.
-func findingOf(t testing.TB, all []Transaction, level Level) checker.Finding {
+func findingAtLevel(t testing.TB, all []Transaction, level Level) checker.Finding {
 	t.Helper()
 	found, err := Check(t.Context(), all, Options{Levels: []Level{level}})
 	if err != nil {
@@ -52,7 +52,7 @@ func findingOf(t testing.TB, all []Transaction, level Level) checker.Finding {
 	return found[slices.IndexFunc(found, func(f checker.Finding) bool { return f.Name == string(level) })]
 }
 
-func TestAnomaliesAreClassifiedAtEachLevel(t *testing.T) {
+func TestAnomaliesAreClassifiedCorrectlyAtEachIsolationLevel(t *testing.T) {
 	for _, tt := range []struct {
 		history, label, code string
 		strongest            Level
@@ -88,7 +88,7 @@ func TestAnomaliesAreClassifiedAtEachLevel(t *testing.T) {
 		{"x+1 fail; x+1; x=1", "", "", StrictSerializable},
 	} {
 		for _, level := range history.Isolations {
-			f := findingOf(t, parseScript(tt.history), level)
+			f := findingAtLevel(t, parseScript(tt.history), level)
 			if (f.Verdict == checker.Illegal) == Implies(tt.strongest, level) {
 				t.Errorf("%s at %s: %s: %s", tt.history, level, f.Verdict, f.Why)
 			}
@@ -106,31 +106,31 @@ func TestAnomaliesAreClassifiedAtEachLevel(t *testing.T) {
 // a write skew with one of the last three, which snapshot isolation allows.
 func TestWriteSkewDoesNotHideALongerForbiddenCycle(t *testing.T) {
 	const script = "a+1 c+1 p= q+1 | a=1 b+1 r= s+1 | b=1 c= u= v+1 | q= p+1 | s= r+1 | v= u+1"
-	f := findingOf(t, parseScript(script), SnapshotIsolation)
+	f := findingAtLevel(t, parseScript(script), SnapshotIsolation)
 	if f.Verdict != checker.Illegal || f.Strongest != string(ReadCommitted) {
 		t.Errorf("verdict %s, strongest level %s (%s); want illegal, %s", f.Verdict, f.Strongest, f.Why, ReadCommitted)
 	}
 }
 
-func TestConflictMentionsACommitUndoneByACrash(t *testing.T) {
+func TestAnomalyMessageMentionsACommitUndoneByACrash(t *testing.T) {
 	for history, want := range map[string]bool{
 		"x+1 unknown; x=1; x+2; x=2":   true,
 		"x+1 unknown; x=1; x+2; x=2,1": false,
 		"x+1 unknown | x+2; x=1 | x=2": false,
 		"x+1; x=1; x+2; x=2":           false,
 	} {
-		f := findingOf(t, parseScript(history), ReadCommitted)
+		f := findingAtLevel(t, parseScript(history), ReadCommitted)
 		if f.Verdict != checker.Illegal || strings.Contains(f.Why, "probably saw a commit that a crash") != want {
 			t.Errorf("%s: %s", history, f.Why)
 		}
 	}
 }
 
-func TestSimulatedDatabaseIsReportedAtItsOwnLevel(t *testing.T) {
+func TestCheckerInfersTheIsolationLevelOfASimulatedDatabase(t *testing.T) {
 	for _, level := range history.Isolations {
 		for seed := range uint64(5) {
 			opt := Options{Levels: []Level{level}, NeedOverlap: true}
-			found, err := Check(t.Context(), simulate(level, seed, 2000, 8, 6), opt)
+			found, err := Check(t.Context(), simulateHistory(level, seed, 2000, 8, 6), opt)
 			if err != nil || found[0].Verdict != checker.OK || found[0].Strongest != string(level) ||
 				found[1].Verdict != checker.OK {
 				t.Errorf("%s, seed %d: %+v, %v", level, seed, found, err)
@@ -139,7 +139,7 @@ func TestSimulatedDatabaseIsReportedAtItsOwnLevel(t *testing.T) {
 	}
 }
 
-func TestEvidenceAndDurability(t *testing.T) {
+func TestCheckCountsConflictingTransactionsAndDetectsLostCommits(t *testing.T) {
 	for _, tt := range []struct{ history, want string }{
 		{"x+1 | x=; x=1 final", "[serializable ok 2 durable ok 1]"},
 		{"x+1; x=1; x=1 final", "[serializable not_checked 0 durable ok 1]"},
@@ -187,7 +187,7 @@ func TestOnlyAFinalReadProvesACommitAtReadUncommitted(t *testing.T) {
 	}
 }
 
-func TestRepeatedValuesAreInvalid(t *testing.T) {
+func TestAppendingAValueToAKeyTwiceMakesTheHistoryInvalid(t *testing.T) {
 	_, err := Check(t.Context(), parseScript("x+1 unknown; x+1"), Options{})
 	if e, ok := errors.AsType[*checker.InvalidError](err); !ok || e.Op != 2 {
 		t.Errorf("got %v, want the second transaction to be invalid", err)
@@ -204,13 +204,13 @@ func writeSkewRing(n int) (all []Transaction) {
 	return all
 }
 
-func TestSmallCycleIsReportedInPreferenceToALargeOne(t *testing.T) {
+func TestSmallDependencyCycleIsReportedInPreferenceToALargeOne(t *testing.T) {
 	all := writeSkewRing(20000)
-	f := findingOf(t, all, Serializable)
-	if !strings.Contains(f.Why, "20000 transactions") || len(f.Conflicts[0].Steps) != maxEdges {
+	f := findingAtLevel(t, all, Serializable)
+	if !strings.Contains(f.Why, "20000 transactions") || len(f.Conflicts[0].Steps) != maxExplainedEdges {
 		t.Errorf("alone: %s", f.Why)
 	}
-	f = findingOf(t, append(all, parseScript("x= y+1 | y= x+1")...), Serializable)
+	f = findingAtLevel(t, append(all, parseScript("x= y+1 | y= x+1")...), Serializable)
 	if len(f.Conflicts[0].Cycle) != 2 {
 		t.Errorf("with a small one: %s", f.Why)
 	}
@@ -251,14 +251,14 @@ func TestMalformedReplyGivesUnknownVerdict(t *testing.T) {
 func FuzzScanAgreesWithUnmarshal(f *testing.F) {
 	for _, t := range parseScript("x+1 y=1,2 z= x+0 | x+1 | x=") {
 		data := string(operationOf(t).Data)
-		if !new(decoder).scan(data, true) {
+		if !new(payloadDecoder).scanFast(data, true) {
 			f.Errorf("the fast path does not take %s", data)
 		}
 		f.Add(data)
 	}
 	f.Fuzz(func(t *testing.T, data string) {
-		var fast, slow decoder
-		if !fast.scan(data, true) || !json.Valid([]byte(data)) || !utf8.ValidString(data) {
+		var fast, slow payloadDecoder
+		if !fast.scanFast(data, true) || !json.Valid([]byte(data)) || !utf8.ValidString(data) {
 			return
 		}
 		problem := slow.unmarshal(&checker.Operation{Outcome: checker.OutcomeOK, Data: checker.Data(data)})
@@ -270,7 +270,7 @@ func FuzzScanAgreesWithUnmarshal(f *testing.F) {
 
 // benchmarkThroughput reports the transactions checked per second, and the bytes allocated per transaction, which are
 // an upper bound on the peak memory.
-func measure(b *testing.B, n int, check func()) {
+func benchmarkThroughput(b *testing.B, n int, check func()) {
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
@@ -286,23 +286,23 @@ func BenchmarkCheck(b *testing.B) {
 	for _, n := range []int{100_000, 1_000_000} {
 		for _, level := range []Level{StrictSerializable, ReadCommitted} {
 			b.Run(fmt.Sprint(level, "/", n), func(b *testing.B) {
-				all := simulate(level, 1, n, 10, 100)
-				measure(b, n, func() { findingOf(b, all, StrictSerializable) })
+				all := simulateHistory(level, 1, n, 10, 100)
+				benchmarkThroughput(b, n, func() { findingAtLevel(b, all, StrictSerializable) })
 			})
 		}
 		b.Run(fmt.Sprint("one cycle/", n), func(b *testing.B) {
 			all := writeSkewRing(n)
-			measure(b, n, func() { findingOf(b, all, StrictSerializable) })
+			benchmarkThroughput(b, n, func() { findingAtLevel(b, all, StrictSerializable) })
 		})
 	}
 }
 
 func BenchmarkOperations(b *testing.B) {
 	var ops []checker.Operation
-	for _, t := range simulate(StrictSerializable, 1, 100_000, 10, 100) {
+	for _, t := range simulateHistory(StrictSerializable, 1, 100_000, 10, 100) {
 		ops = append(ops, operationOf(t))
 	}
-	measure(b, len(ops), func() {
+	benchmarkThroughput(b, len(ops), func() {
 		c := New(Options{})
 		for i := range ops {
 			c.Add(&ops[i])
