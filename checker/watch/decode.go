@@ -12,7 +12,7 @@ func decode(d history.Data) (q Query, a Answer, err error) {
 	if d == "" {
 		return q, a, nil
 	}
-	if s := (scanner{rest: string(d)}); s.payload(&q, &a) {
+	if s := (payloadScanner{rest: string(d)}); s.parsePayload(&q, &a) {
 		return q, a, nil
 	}
 	var slow struct { // separate variables keep q and a from escaping to the heap on the fast path
@@ -25,31 +25,31 @@ func decode(d history.Data) (q Query, a Answer, err error) {
 
 // A payloadScanner parses the most frequent payloads, those of writes and polls, about five times as fast as
 // encoding/json. It fails on any other payload.
-type scanner struct {
+type payloadScanner struct {
 	rest   string
 	failed bool
 }
 
-func (s *scanner) payload(q *Query, a *Answer) bool {
+func (s *payloadScanner) parsePayload(q *Query, a *Answer) bool {
 	s.expect("{")
 	if s.accept(`"request":{"put":["`) {
-		s.txn(q)
+		s.parseTxnRequest(q)
 	}
 	s.expect(`"reply":{`)
 	for more := true; more && !s.failed; more = s.accept(",") {
 		switch {
 		case s.accept(`"revision":`):
-			a.Revision = s.number()
+			a.Revision = s.parseNumber()
 		case s.accept(`"mod_revision":`):
-			a.ModRevision = s.number()
+			a.ModRevision = s.parseNumber()
 		case s.accept(`"progress":`):
-			a.Progress = s.number()
+			a.Progress = s.parseNumber()
 		case s.accept(`"absent":true`):
 			a.Absent = true
 		case a.Events == nil && s.accept(`"events":[`):
 			a.Events = make([]Entry, 0, strings.Count(s.rest, "},")+1)
 			for more := true; more && !s.failed; more = s.accept(",") {
-				a.Events = append(a.Events, s.entry())
+				a.Events = append(a.Events, s.parseEntry())
 			}
 			s.expect("]")
 		default:
@@ -60,27 +60,27 @@ func (s *scanner) payload(q *Query, a *Answer) bool {
 }
 
 // parseTxnRequest parses the rest of a transaction's request. It copies the keys, because the checker retains them.
-func (s *scanner) txn(q *Query) {
+func (s *payloadScanner) parseTxnRequest(q *Query) {
 	for more := true; more && !s.failed; more = s.accept(`,"`) {
-		q.Put = append(q.Put, strings.Clone(s.text()))
+		q.Put = append(q.Put, strings.Clone(s.parseString()))
 	}
 	s.expect("]")
 	if s.accept(`,"delete":"`) {
-		q.Delete = strings.Clone(s.text())
+		q.Delete = strings.Clone(s.parseString())
 	}
 	s.expect("},")
 }
 
-func (s *scanner) entry() (e Entry) {
+func (s *payloadScanner) parseEntry() (e Entry) {
 	s.expect("{")
 	for more := true; more && !s.failed; more = s.accept(",") {
 		switch {
 		case s.accept(`"key":"`):
-			e.Key = s.text()
+			e.Key = s.parseString()
 		case s.accept(`"value":"`):
-			e.Value = s.text()
+			e.Value = s.parseString()
 		case s.accept(`"revision":`):
-			e.Revision = s.number()
+			e.Revision = s.parseNumber()
 		default:
 			s.expect(`"deleted":true`)
 			e.Deleted = true
@@ -90,14 +90,14 @@ func (s *scanner) entry() (e Entry) {
 	return e
 }
 
-func (s *scanner) accept(prefix string) (found bool) {
+func (s *payloadScanner) accept(prefix string) (found bool) {
 	s.rest, found = strings.CutPrefix(s.rest, prefix)
 	return found
 }
 
-func (s *scanner) expect(prefix string) { s.failed = !s.accept(prefix) || s.failed }
+func (s *payloadScanner) expect(prefix string) { s.failed = !s.accept(prefix) || s.failed }
 
-func (s *scanner) number() int64 {
+func (s *payloadScanner) parseNumber() int64 {
 	n := 0
 	for n < len(s.rest) && s.rest[n] >= '0' && s.rest[n] <= '9' {
 		n++
@@ -108,8 +108,8 @@ func (s *scanner) number() int64 {
 	return v
 }
 
-// text parses the rest of a JSON string. It accepts only printable ASCII without escapes.
-func (s *scanner) text() string {
+// parseString parses the rest of a JSON string. It accepts only printable ASCII without escapes.
+func (s *payloadScanner) parseString() string {
 	n := 0
 	for n < len(s.rest) && s.rest[n] >= ' ' && s.rest[n] <= '~' && s.rest[n] != '"' && s.rest[n] != '\\' {
 		n++

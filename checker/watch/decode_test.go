@@ -9,7 +9,7 @@ import (
 
 // If payloadScanner rejects a payload, decode falls back to encoding/json, so only this test shows that the fast path
 // is used.
-func TestScannerAcceptsFrequentPayloads(t *testing.T) {
+func TestFastJSONScannerParsesCommonReplies(t *testing.T) {
 	for _, payload := range []string{
 		`{"reply":{"revision":1234567890}}`,
 		`{"reply":{"revision":19,"mod_revision":9}}`,
@@ -22,8 +22,8 @@ func TestScannerAcceptsFrequentPayloads(t *testing.T) {
 		if err := history.Data(payload).Decode(&wantQuery, &wantAnswer); err != nil {
 			t.Fatal(err)
 		}
-		s := scanner{rest: payload}
-		if ok := s.payload(&query, &answer); !ok || !reflect.DeepEqual(answer, wantAnswer) {
+		s := payloadScanner{rest: payload}
+		if ok := s.parsePayload(&query, &answer); !ok || !reflect.DeepEqual(answer, wantAnswer) {
 			t.Errorf("%s: accepted: %t, got %+v, want %+v", payload, ok, answer, wantAnswer)
 		}
 	}

@@ -13,30 +13,30 @@ import (
 func (c *watchChecker) Derived(yield func(*history.Op) bool) {
 	for _, owner := range c.sortedWatchers() {
 		for _, w := range owner.watches {
-			if w.role == payload.Live && !c.yieldLags(owner, w, yield) {
+			if w.role == payload.Live && !c.yieldDeliveryLatencies(owner, w, yield) {
 				return
 			}
 		}
 	}
 }
 
-func (c *watchChecker) yieldLags(owner *watcher, w *openWatch, yield func(*history.Op) bool) bool {
+func (c *watchChecker) yieldDeliveryLatencies(owner *watcher, w *openWatch, yield func(*history.Op) bool) bool {
 	var op history.Op
-	emit := func(ch *change, outcome history.Outcome, at int64) bool {
+	emit := func(ch *keyChange, outcome history.Outcome, at int64) bool {
 		op = history.Op{
 			ID: ch.write.id, Client: w.client, Key: ch.Key, Kind: history.Delivery, Node: w.node, Outcome: outcome,
-			Due: ch.write.due, Call: ch.write.start, Return: max(at, ch.write.start),
+			Due: ch.write.dueTime, Call: ch.write.start, Return: max(at, ch.write.start),
 		}
-		return ch.write.final || !w.matchesKey(ch.Key) || yield(&op)
+		return ch.write.inFinalPhase || !w.matchesKey(ch.Key) || yield(&op)
 	}
-	rest := c.log[firstAt(c.log, w.from):]
+	rest := c.changeLog[firstChangeIndex(c.changeLog, w.startRevision):]
 	for _, r := range w.responses {
 		for i, e := range r.events {
 			for ; len(rest) > 0 && rest[0].Revision <= e.Revision; rest = rest[1:] {
 				ch := &rest[0]
 				more := true
 				if ch.Revision == e.Revision && slices.Contains(r.events[i:], ch.Entry) {
-					more = emit(ch, history.OK, r.at)
+					more = emit(ch, history.OK, r.returnedAt)
 				} else if !w.coalesces {
 					more = emit(ch, history.Unknown, owner.lastRequest.Returned)
 				}
@@ -49,7 +49,7 @@ func (c *watchChecker) yieldLags(owner *watcher, w *openWatch, yield func(*histo
 	if w != owner.watches[len(owner.watches)-1] {
 		return true // the watcher's next watch resumes from here
 	}
-	for i := firstAt(rest, w.next); i < len(rest) && rest[i].Revision <= c.targetRevision; i++ {
+	for i := firstChangeIndex(rest, w.nextRevision); i < len(rest) && rest[i].Revision <= c.targetRevision; i++ {
 		if !emit(&rest[i], history.Unknown, owner.lastRequest.Returned) {
 			return false
 		}

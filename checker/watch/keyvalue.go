@@ -16,7 +16,7 @@ func NewRevisions(opt Options) checker.Checker {
 // A keyValueChecker checks the revisions and range reads of a key-value history, if its store has revisions.
 type keyValueChecker struct {
 	*revisionChecker
-	noRevisions bool
+	storeLacksRevisions bool
 }
 
 func (*keyValueChecker) Close() {}
@@ -24,17 +24,17 @@ func (*keyValueChecker) Close() {}
 func (k *keyValueChecker) Add(op *history.Op) {
 	wrote := op.Outcome == history.OK && op.Kind != history.Get && (op.Kind != history.CAS || op.Swapped)
 	// If a write returns no revision, and no earlier reply had one, the store does not have revisions.
-	if wrote && op.Data == "" && k.checked == 0 {
-		k.noRevisions = true
+	if wrote && op.Data == "" && k.numWithRevision == 0 {
+		k.storeLacksRevisions = true
 	}
-	if op.Kind == Range || (!k.noRevisions && (op.Data != "" || op.Kind != history.Get)) {
+	if op.Kind == Range || (!k.storeLacksRevisions && (op.Data != "" || op.Kind != history.Get)) {
 		q, a := k.decode(op)
 		k.add(op, q, a)
 	}
 }
 
 func (k *keyValueChecker) Findings(context.Context, checker.Options) ([]checker.Finding, error) {
-	if k.checked == 0 && k.ranges == 0 {
+	if k.numWithRevision == 0 && k.numRanges == 0 {
 		return nil, nil
 	}
 	return []checker.Finding{k.finding()}, nil

@@ -12,18 +12,18 @@ import (
 
 // A keyChange is a modification of a key that is known to have happened. Either its write was acknowledged, or an event
 // or a read showed the revision of a write with an unknown outcome.
-type change struct {
+type keyChange struct {
 	Entry
 	write        *operation
-	witness      *checker.Step // the event or read that proves the change; nil if the write returned its revision
+	proofStep    *checker.Step // the event or read that proves the change; nil if the write returned its revision
 	supersededAt int64         // the earliest call time of the key's later changes, or MaxInt64
 	nextRevision int64         // the revision of the key's next change, or MaxInt64
 }
 
 // buildChangeLog returns all changes in the order of their revisions, and reports the events that no write explains.
-func (c *watchChecker) changeLog() []change {
-	l := logBuilder{
-		log: make([]change, 0, len(c.writes)*3/2), deletes: map[string][]*operation{},
+func (c *watchChecker) buildChangeLog() []keyChange {
+	l := changeLogBuilder{
+		log: make([]keyChange, 0, len(c.writes)*3/2), unmatchedDeletes: map[string][]*operation{},
 		byRevision: make(map[int64]*operation, len(c.writes)), writes: c.writes,
 	}
 	for _, w := range c.writes {
@@ -34,7 +34,7 @@ func (c *watchChecker) changeLog() []change {
 	phantoms := map[Entry]bool{}
 	for _, deleted := range []bool{false, true} {
 		if deleted {
-			c.placeSightings(&l)
+			c.logPutsSeenByReads(&l)
 		}
 		for _, s := range c.distinctEvents {
 			if s.Deleted != deleted || c.isExternalKey(s.Key) {
@@ -42,7 +42,7 @@ func (c *watchChecker) changeLog() []change {
 			}
 			witness := func() checker.Step {
 				r := &s.watch.responses[s.responseIndex]
-				return checker.Step{Op: r.op, At: r.at, Text: "another watch received " + describeEvent(*s.Entry)}
+				return checker.Step{Op: r.opID, At: r.returnedAt, Text: "another watch received " + describeEvent(*s.Entry)}
 			}
 			if other, why := l.addEvent(*s.Entry, witness); why != "" {
 				phantoms[*s.Entry] = true
@@ -51,10 +51,10 @@ func (c *watchChecker) changeLog() []change {
 		}
 	}
 	for _, w := range c.watches {
-		w.hasAnomaly = len(phantoms) > 0 && w.find(0, func(e Entry) bool { return phantoms[e] }) != nil
+		w.hasAnomaly = len(phantoms) > 0 && w.findResponse(0, func(e Entry) bool { return phantoms[e] }) != nil
 	}
-	slices.SortStableFunc(l.log, func(a, b change) int { return cmp.Compare(a.Revision, b.Revision) })
-	later := map[string]*change{} // for each key, the change that follows the current change
+	slices.SortStableFunc(l.log, func(a, b keyChange) int { return cmp.Compare(a.Revision, b.Revision) })
+	later := map[string]*keyChange{} // for each key, the change that follows the current change
 	for i := range slices.Backward(l.log) {
 		ch := &l.log[i]
 		ch.supersededAt = math.MaxInt64
@@ -70,12 +70,12 @@ func (c *watchChecker) changeLog() []change {
 
 // logPutsSeenByReads adds to the log the puts whose revision only a read returned. A read that no write explains is
 // left to the revision check.
-func (c *watchChecker) placeSightings(l *logBuilder) {
-	for _, s := range c.sightings {
+func (c *watchChecker) logPutsSeenByReads(l *changeLogBuilder) {
+	for _, s := range c.observations {
 		if s.Revision <= 0 || l.byRevision[s.Revision] != nil {
 			continue
 		}
-		if _, why := l.addEvent(s.Entry, s.step); why == "" {
+		if _, why := l.addEvent(s.Entry, s.conflictStep); why == "" {
 			c.targetRevision = max(c.targetRevision, s.Revision)
 		}
 	}
@@ -83,41 +83,41 @@ func (c *watchChecker) placeSightings(l *logBuilder) {
 
 // reportPhantomEvent reports an event that no write explains. other is the write that contradicts the event, or nil.
 func (c *watchChecker) reportPhantomEvent(s receivedEvent, other *operation, why string) {
-	c.found.Add("phantom event", func() (string, []checker.Step) {
-		steps := []checker.Step{s.watch.step(&s.watch.responses[s.responseIndex])}
+	c.watchAnomalies.Add("phantom event", func() (string, []checker.Step) {
+		steps := []checker.Step{s.watch.responseStep(&s.watch.responses[s.responseIndex])}
 		if other != nil {
-			steps = append(steps, other.step())
+			steps = append(steps, other.conflictStep())
 		}
 		return fmt.Sprintf("%s received %s, but %s", s.watch.name(), describeEvent(*s.Entry), why), steps
 	})
 }
 
-// A logBuilder matches events with writes.
-type logBuilder struct {
-	log        []change
+// A changeLogBuilder matches events with writes.
+type changeLogBuilder struct {
+	log        []keyChange
 	byRevision map[int64]*operation
 	writes     []*operation
 	// the writes by value; built on first use, since most events are found by their revision
 	byValue map[string]*operation
 	// unmatchedDeletes holds, for each key, the plain deletes whose revision is unknown, in the order of their calls.
-	deletes map[string][]*operation
+	unmatchedDeletes map[string][]*operation
 	// possibleDeletes holds the delete of each transaction with an unknown outcome that an event revealed. The delete
 	// is not a certain change, because its key may have been absent.
-	maybeDeletes map[*operation][]Entry
+	possibleDeletes map[*operation][]Entry
 }
 
-func (l *logBuilder) addWrite(w *operation) {
+func (l *changeLogBuilder) addWrite(w *operation) {
 	if w.value == "" && w.revision == 0 && w.outcome != history.Fail {
-		l.deletes[w.key] = append(l.deletes[w.key], w)
+		l.unmatchedDeletes[w.key] = append(l.unmatchedDeletes[w.key], w)
 	}
 	// Skip a second write with the same revision, which the revision check reports.
 	if w.revision > 0 && l.byRevision[w.revision] == nil {
-		l.place(w, w.changes, nil)
+		l.addChanges(w, w.changes, nil)
 	}
 }
 
 // writeOf returns the write of a value, or nil if there is none.
-func (l *logBuilder) writeOf(value string) *operation {
+func (l *changeLogBuilder) writeOf(value string) *operation {
 	if l.byValue == nil {
 		l.byValue = make(map[string]*operation, len(l.writes))
 		for _, w := range l.writes {
@@ -129,32 +129,32 @@ func (l *logBuilder) writeOf(value string) *operation {
 }
 
 // addChanges appends the changes of write w to the log, at w's revision.
-func (l *logBuilder) place(w *operation, changes []Entry, witness *checker.Step) {
+func (l *changeLogBuilder) addChanges(w *operation, changes []Entry, witness *checker.Step) {
 	l.byRevision[w.revision] = w
 	for _, e := range changes {
 		e.Revision = w.revision
-		l.log = append(l.log, change{Entry: e, write: w, witness: witness})
+		l.log = append(l.log, keyChange{Entry: e, write: w, proofStep: witness})
 	}
 }
 
 // addEvent matches an event with its write, and adds the write to the log if necessary. If no write matches, it returns
 // the reason, and the write that contradicts the event if there is one.
-func (l *logBuilder) addEvent(e Entry, witness func() checker.Step) (other *operation, why string) {
+func (l *changeLogBuilder) addEvent(e Entry, witness func() checker.Step) (other *operation, why string) {
 	same := func(o Entry) bool { return o.Key == e.Key && o.Value == e.Value && o.Deleted == e.Deleted }
 	if w := l.byRevision[e.Revision]; w != nil {
 		if !slices.ContainsFunc(w.changes, same) {
 			return w, "that revision belongs to another write"
 		}
-		if e.Deleted && slices.ContainsFunc(l.maybeDeletes[w], same) {
-			l.place(w, l.maybeDeletes[w], new(witness()))
-			delete(l.maybeDeletes, w)
+		if e.Deleted && slices.ContainsFunc(l.possibleDeletes[w], same) {
+			l.addChanges(w, l.possibleDeletes[w], new(witness()))
+			delete(l.possibleDeletes, w)
 		}
 		return nil, ""
 	}
 	w := l.writeOf(e.Value)
-	if waiting := l.deletes[e.Key]; e.Deleted && len(waiting) > 0 {
+	if waiting := l.unmatchedDeletes[e.Key]; e.Deleted && len(waiting) > 0 {
 		w = waiting[0]
-		l.deletes[e.Key] = waiting[1:]
+		l.unmatchedDeletes[e.Key] = waiting[1:]
 	}
 	switch {
 	case w == nil || !slices.ContainsFunc(w.changes, same):
@@ -167,12 +167,12 @@ func (l *logBuilder) addEvent(e Entry, witness func() checker.Step) (other *oper
 	w.revision = e.Revision
 	certain := w.changes
 	if n := len(certain) - 1; w.kind == Txn && certain[n].Deleted {
-		if l.maybeDeletes == nil {
-			l.maybeDeletes = map[*operation][]Entry{}
+		if l.possibleDeletes == nil {
+			l.possibleDeletes = map[*operation][]Entry{}
 		}
-		certain, l.maybeDeletes[w] = certain[:n], certain[n:]
+		certain, l.possibleDeletes[w] = certain[:n], certain[n:]
 	}
-	l.place(w, certain, new(witness()))
+	l.addChanges(w, certain, new(witness()))
 	return nil, ""
 }
 

@@ -20,18 +20,18 @@ import (
 //
 // It takes operations in call order, and keeps only those in flight and the latest writes of each key.
 type revisionChecker struct {
-	found     anomaly.Set
-	malformed error
-	checked   int // the number of operations that returned a revision
+	anomalies       anomaly.Set
+	malformedErr    error
+	numWithRevision int // the number of operations that returned a revision
 	// numRanges is the number of completed range reads, and rangesWithoutRevision counts those that returned no
 	// revision.
-	ranges, rangesWithoutRevision int
+	numRanges, rangesWithoutRevision int
 
-	inFlight         byReturn
-	floor            *operation           // the operation with the highest revision among those that have returned
+	inFlight         returnTimeHeap
+	highestReturned  *operation           // the operation with the highest revision among those that have returned
 	writesByRevision map[int64]*operation // the writes in flight, by revision
 
-	consecutive bool
+	expectConsecutive bool
 	// unexplainedRevisions is the number of revisions up to highestReturned.revision that belong to no acknowledged
 	// write.
 	unexplainedRevisions int64
@@ -43,20 +43,20 @@ type revisionChecker struct {
 
 // An operation holds the fields of a recorded read or write that the checks need.
 type operation struct {
-	id, due, start, end int64
-	kind                history.Kind
-	outcome             history.Outcome
-	key, value, node    string
-	revision            int64
+	id, dueTime, start, end int64
+	kind                    history.Kind
+	outcome                 history.Outcome
+	key, value, node        string
+	revision                int64
 	// the keys and values that a write changes, without revisions; the entry of an append has no value
-	changes []Entry
-	final   bool        // set for a read or a write of the final phase, after the workload has ended
-	read    *readResult // a read's result; reset to nil once it has been checked
+	changes      []Entry
+	inFinalPhase bool        // set for a read or a write of the final phase, after the workload has ended
+	read         *readResult // a read's result; reset to nil once it has been checked
 }
 
 func newRevisionChecker(opt Options) *revisionChecker {
 	return &revisionChecker{
-		consecutive: opt.Consecutive, writesByRevision: map[int64]*operation{},
+		expectConsecutive: opt.Consecutive, writesByRevision: map[int64]*operation{},
 		keys: map[string]*keyState{},
 	}
 }
@@ -64,26 +64,26 @@ func newRevisionChecker(opt Options) *revisionChecker {
 // decode parses an operation's payloads, and records the first payload that is malformed.
 func (r *revisionChecker) decode(op *history.Op) (Query, Answer) {
 	q, a, err := decode(op.Data)
-	if err != nil && r.malformed == nil {
-		r.malformed = fmt.Errorf("the data of operation %d (%s) is malformed: %w", op.ID, op.Kind, err)
+	if err != nil && r.malformedErr == nil {
+		r.malformedErr = fmt.Errorf("the data of operation %d (%s) is malformed: %w", op.ID, op.Kind, err)
 	}
 	return q, a
 }
 
 // add processes a read or a write, and returns the checker's record of it.
 func (r *revisionChecker) add(op *history.Op, q Query, a Answer) *operation {
-	r.advance(op.Call)
+	r.finishOpsBefore(op.Call)
 	c := &operation{
-		id: op.ID, due: op.Due, start: op.Call, end: op.Return, kind: op.Kind, outcome: op.Outcome,
+		id: op.ID, dueTime: op.Due, start: op.Call, end: op.Return, kind: op.Kind, outcome: op.Outcome,
 		key: strings.Clone(op.Key), node: strings.Clone(op.Node), revision: max(a.Revision, 0),
-		final: op.Phase == history.Final,
+		inFinalPhase: op.Phase == history.Final,
 	}
 	if op.Value != nil {
 		c.value = strings.Clone(*op.Value)
 	}
 	c.changes = changesOf(c, op, q, a)
 	if op.Kind == Range && op.Outcome == history.OK {
-		r.ranges++
+		r.numRanges++
 		if c.revision == 0 && len(a.Keys) > 0 {
 			r.rangesWithoutRevision++
 		}
@@ -98,8 +98,8 @@ func (r *revisionChecker) add(op *history.Op, q Query, a Answer) *operation {
 		}
 		return c
 	}
-	r.checked++
-	c.read = readResultOf(op, q, a)
+	r.numWithRevision++
+	c.read = newReadResult(op, q, a)
 	if !a.Stale {
 		r.checkOrder(c)
 	}
@@ -139,22 +139,22 @@ func changesOf(c *operation, op *history.Op, q Query, a Answer) []Entry {
 // checkOrder compares an operation's revision with the revisions of the operations that returned before its call. For a
 // write, it also compares the revision with those of the writes in flight.
 func (r *revisionChecker) checkOrder(c *operation) {
-	f := r.floor
+	f := r.highestReturned
 	other := r.writesByRevision[c.revision]
 	switch {
 	case f != nil && f.end < c.start && c.revision < f.revision:
-		r.found.Add("revision fell", func() (string, []checker.Step) {
+		r.anomalies.Add("revision fell", func() (string, []checker.Step) {
 			return fmt.Sprintf("%s returned revision %d after %s had returned %d", c.node, c.revision, f.node,
-				f.revision), []checker.Step{f.step(), c.step()}
+				f.revision), []checker.Step{f.conflictStep(), c.conflictStep()}
 		})
 	case c.changes == nil:
 	case other == nil && f != nil && f.end < c.start && c.revision == f.revision:
 		other = f
 		fallthrough
 	case other != nil:
-		r.found.Add("revision reused", func() (string, []checker.Step) {
+		r.anomalies.Add("revision reused", func() (string, []checker.Step) {
 			return fmt.Sprintf("a write got revision %d, which another operation already had", c.revision),
-				[]checker.Step{other.step(), c.step()}
+				[]checker.Step{other.conflictStep(), c.conflictStep()}
 		})
 	default:
 		r.writesByRevision[c.revision] = c
@@ -163,12 +163,12 @@ func (r *revisionChecker) checkOrder(c *operation) {
 
 // finishOpsBefore finishes the operations that returned before now. Every write that they can have observed is known by
 // then.
-func (r *revisionChecker) advance(now int64) {
+func (r *revisionChecker) finishOpsBefore(now int64) {
 	for len(r.inFlight) > 0 && r.inFlight[0].end < now {
 		c := heap.Pop(&r.inFlight).(*operation)
-		if r.floor == nil || c.revision > r.floor.revision {
+		if r.highestReturned == nil || c.revision > r.highestReturned.revision {
 			r.checkConsecutive(c)
-			r.floor = c
+			r.highestReturned = c
 		}
 		if r.writesByRevision[c.revision] == c {
 			delete(r.writesByRevision, c.revision)
@@ -183,8 +183,8 @@ func (r *revisionChecker) advance(now int64) {
 // checkConsecutive checks that a write can account for each revision between the highest revision returned so far and
 // c's revision.
 func (r *revisionChecker) checkConsecutive(c *operation) {
-	f := r.floor
-	if f == nil || !r.consecutive {
+	f := r.highestReturned
+	if f == nil || !r.expectConsecutive {
 		return
 	}
 	for rev := f.revision; rev < c.revision; rev++ {
@@ -193,11 +193,11 @@ func (r *revisionChecker) checkConsecutive(c *operation) {
 		}
 		r.unexplainedRevisions++
 		if r.unexplainedRevisions > r.unknownWrites {
-			r.consecutive = false // the counts are meaningless after a violation, so stop checking
-			r.found.Add("revision without a write", func() (string, []checker.Step) {
+			r.expectConsecutive = false // the counts are meaningless after a violation, so stop checking
+			r.anomalies.Add("revision without a write", func() (string, []checker.Step) {
 				return fmt.Sprintf("the revision grew from %d to %d, more than the acknowledged writes and the %d "+
 						"with an unknown outcome explain", f.revision, c.revision, r.unknownWrites),
-					[]checker.Step{f.step(), c.step()}
+					[]checker.Step{f.conflictStep(), c.conflictStep()}
 			})
 			return
 		}
@@ -206,25 +206,25 @@ func (r *revisionChecker) checkConsecutive(c *operation) {
 
 // finding finishes all operations in flight and returns the finding "revisions".
 func (r *revisionChecker) finding() checker.Finding {
-	r.advance(math.MaxInt64)
-	passed := fmt.Sprintf("revisions consistent (%d operations", r.checked)
-	if r.ranges > 0 {
-		passed += fmt.Sprintf(", %d range reads", r.ranges)
+	r.finishOpsBefore(math.MaxInt64)
+	passed := fmt.Sprintf("revisions consistent (%d operations", r.numWithRevision)
+	if r.numRanges > 0 {
+		passed += fmt.Sprintf(", %d range reads", r.numRanges)
 	}
 	c := anomaly.Check{
-		Name: "revisions", Main: true, N: r.checked, Unit: "replies with a revision", Passed: passed + ")",
+		Name: "revisions", Main: true, N: r.numWithRevision, Unit: "replies with a revision", Passed: passed + ")",
 		Missing: "no reply had a revision",
 	}
-	if r.malformed != nil {
-		return anomaly.Malformed(c.Name, r.malformed.Error())
+	if r.malformedErr != nil {
+		return anomaly.Malformed(c.Name, r.malformedErr.Error())
 	}
 	if r.rangesWithoutRevision > 0 {
 		c.Undecided = fmt.Sprintf("%d range reads returned no revision", r.rangesWithoutRevision)
 	}
-	return r.found.Finding(c)
+	return r.anomalies.Finding(c)
 }
 
-func (c *operation) step() checker.Step {
+func (c *operation) conflictStep() checker.Step {
 	text := strings.Join(strings.Fields(fmt.Sprint(c.kind, " ", c.key, " ", c.value)), " ")
 	switch {
 	case c.outcome != history.OK:
@@ -236,14 +236,14 @@ func (c *operation) step() checker.Step {
 }
 
 // A returnTimeHeap is a min-heap of operations, ordered by return time.
-type byReturn []*operation
+type returnTimeHeap []*operation
 
-func (h byReturn) Len() int           { return len(h) }
-func (h byReturn) Less(i, j int) bool { return h[i].end < h[j].end }
-func (h byReturn) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *byReturn) Push(c any)        { *h = append(*h, c.(*operation)) }
+func (h returnTimeHeap) Len() int           { return len(h) }
+func (h returnTimeHeap) Less(i, j int) bool { return h[i].end < h[j].end }
+func (h returnTimeHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *returnTimeHeap) Push(c any)        { *h = append(*h, c.(*operation)) }
 
-func (h *byReturn) Pop() any {
+func (h *returnTimeHeap) Pop() any {
 	c := (*h)[len(*h)-1]
 	*h = (*h)[:len(*h)-1]
 	return c

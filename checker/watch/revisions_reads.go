@@ -14,21 +14,21 @@ import (
 
 // These constants limit the work of checking reads. Beyond them the checker checks less, but raises no false alarms.
 const (
-	maxKeptVersions  = 64                      // the number of versions that are kept for each key
-	versionRetention = int64(10 * time.Second) // how long a version is kept after it was replaced
-	maxWalkedKeys    = 256                     // the number of keys of a range read that are checked for omissions
+	maxKeptVersions     = 64                      // the number of versions that are kept for each key
+	versionRetentionNs  = int64(10 * time.Second) // how long a version is kept after it was replaced
+	maxCheckedRangeKeys = 256                     // the number of keys of a range read that are checked for omissions
 )
 
 // A keyState holds the latest acknowledged writes of a key.
 type keyState struct {
-	versions     []version // the key's recent versions, sorted by revision
-	completeFrom int64     // versions contains every acknowledged write from this revision on
+	versions             []keyVersion // the key's recent versions, sorted by revision
+	completeFromRevision int64        // versions contains every acknowledged write from this revision on
 	// These are set once the key has a write or a delete with an unknown outcome, which may take effect at any time.
 	maybeWritten, maybeDeleted bool
 }
 
 // A keyVersion is the state in which an acknowledged write left a key.
-type version struct {
+type keyVersion struct {
 	Entry
 	write *operation
 }
@@ -39,7 +39,7 @@ type readResult struct {
 	query   Query // the request of a range read; zero for a get
 }
 
-func readResultOf(op *history.Op, q Query, a Answer) *readResult {
+func newReadResult(op *history.Op, q Query, a Answer) *readResult {
 	switch {
 	case op.Kind == Range:
 		// a.Keys needs no copy, because a range reply is parsed by encoding/json and shares no memory with op.
@@ -70,18 +70,18 @@ func (r *revisionChecker) recordWrite(c *operation) {
 			k.maybeDeleted = k.maybeDeleted || e.Deleted
 			continue
 		}
-		k.completeFrom = cmp.Or(k.completeFrom, e.Revision)
-		k.versions = slices.Insert(k.versions, k.countUpTo(e.Revision), version{e, c})
+		k.completeFromRevision = cmp.Or(k.completeFromRevision, e.Revision)
+		k.versions = slices.Insert(k.versions, k.countVersionsUpTo(e.Revision), keyVersion{e, c})
 		for len(k.versions) > maxKeptVersions ||
-			(len(k.versions) > 1 && k.versions[1].write.end < c.start-versionRetention) {
-			k.completeFrom = max(k.completeFrom, k.versions[0].Revision+1)
+			(len(k.versions) > 1 && k.versions[1].write.end < c.start-versionRetentionNs) {
+			k.completeFromRevision = max(k.completeFromRevision, k.versions[0].Revision+1)
 			k.versions = k.versions[1:]
 		}
 	}
 }
 
-// countUpTo returns the number of versions whose revision is at most the given one.
-func (k *keyState) countUpTo(revision int64) int {
+// countVersionsUpTo returns the number of versions whose revision is at most the given one.
+func (k *keyState) countVersionsUpTo(revision int64) int {
 	n := len(k.versions)
 	for n > 0 && k.versions[n-1].Revision > revision {
 		n--
@@ -111,7 +111,7 @@ func (r *revisionChecker) checkSnapshot(c *operation) {
 		end = entries[len(entries)-1].Key
 	}
 	n, ok := keyNumber(c.key)
-	for steps := 0; ok && steps < maxWalkedKeys; steps++ {
+	for steps := 0; ok && steps < maxCheckedRangeKeys; steps++ {
 		key := "k" + strconv.Itoa(n)
 		if key >= end {
 			return
@@ -119,7 +119,7 @@ func (r *revisionChecker) checkSnapshot(c *operation) {
 		if !slices.ContainsFunc(entries, func(e Entry) bool { return e.Key == key }) {
 			r.checkAbsent(c, key)
 		}
-		n, ok = nextKey(n, r.keyCount)
+		n, ok = nextKeyNumber(n, r.keyCount)
 	}
 }
 
@@ -134,14 +134,14 @@ func (r *revisionChecker) checkPresent(c *operation, e Entry) {
 	if k == nil {
 		return
 	}
-	n := k.countUpTo(c.revision)
+	n := k.countVersionsUpTo(c.revision)
 	if n == 0 {
 		return
 	}
 	switch v := k.versions[n-1]; {
 	case v.Revision > e.Revision,
 		v.Revision == e.Revision && (v.Deleted || (v.Value != "" && v.Value != e.Value)),
-		v.Revision < e.Revision && (v.Value == e.Value || (!k.maybeWritten && v.Revision >= k.completeFrom)):
+		v.Revision < e.Revision && (v.Value == e.Value || (!k.maybeWritten && v.Revision >= k.completeFromRevision)):
 		r.reportWrongRead(c, v.write, saw())
 	}
 }
@@ -152,20 +152,20 @@ func (r *revisionChecker) checkAbsent(c *operation, key string) {
 	if k == nil || k.maybeDeleted {
 		return
 	}
-	if n := k.countUpTo(c.revision); n > 0 && !k.versions[n-1].Deleted && k.versions[n-1].Revision >= k.completeFrom {
+	if n := k.countVersionsUpTo(c.revision); n > 0 && !k.versions[n-1].Deleted && k.versions[n-1].Revision >= k.completeFromRevision {
 		r.reportWrongRead(c, k.versions[n-1].write, "no "+key)
 	}
 }
 
 // reportWrongRead reports that read c returned the result described by saw. last is the key's last write, or nil.
 func (r *revisionChecker) reportWrongRead(c, last *operation, saw string) {
-	r.found.Add("inconsistent snapshot", func() (string, []checker.Step) {
+	r.anomalies.Add("inconsistent snapshot", func() (string, []checker.Step) {
 		text := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, saw)
-		steps := []checker.Step{c.step()}
+		steps := []checker.Step{c.conflictStep()}
 		steps[0].Text += ", " + saw
 		if last != nil {
 			text += fmt.Sprintf(", but the key's last write until then has revision %d", last.revision)
-			steps = append(steps, last.step())
+			steps = append(steps, last.conflictStep())
 		}
 		return text, steps
 	})
@@ -180,7 +180,7 @@ func keyNumber(key string) (int, bool) {
 
 // nextKeyNumber returns the number below count that follows n when the numbers are sorted as decimal strings. It
 // returns false if n is the last.
-func nextKey(n, count int) (int, bool) {
+func nextKeyNumber(n, count int) (int, bool) {
 	if n > 0 && n*10 < count {
 		return n * 10, true
 	}

@@ -23,10 +23,10 @@ type Cut struct {
 const (
 	// deliveryToleranceNs is how much later than other watches on its node a healthy watch may receive an event, in
 	// addition to its longest earlier pause.
-	cutSlack = int64(time.Second)
+	deliveryToleranceNs = int64(time.Second)
 	// suspiciousSilenceNs applies to histories without a write after the end of the workload (a marker). If a watch was
 	// silent for this long before it was replaced, the result is undecided.
-	suspectSilence = int64(3 * time.Second)
+	suspiciousSilenceNs = int64(3 * time.Second)
 )
 
 // A watcher is a client with one watch at a time.
@@ -56,10 +56,10 @@ func (c *watchChecker) checkStalls() {
 
 // firstUndelivered returns the first change up to the target revision that watch w had not passed when it ended, or
 // nil.
-func (c *watchChecker) firstUndelivered(w *openWatch) *change {
-	for i := firstAt(c.log, w.next); i < len(c.log) && c.log[i].Revision <= c.targetRevision; i++ {
-		if w.matchesKey(c.log[i].Key) {
-			return &c.log[i]
+func (c *watchChecker) firstUndelivered(w *openWatch) *keyChange {
+	for i := firstChangeIndex(c.changeLog, w.nextRevision); i < len(c.changeLog) && c.changeLog[i].Revision <= c.targetRevision; i++ {
+		if w.matchesKey(c.changeLog[i].Key) {
+			return &c.changeLog[i]
 		}
 	}
 	return nil
@@ -68,8 +68,8 @@ func (c *watchChecker) firstUndelivered(w *openWatch) *change {
 // checkSilence reports a watch that stayed open but stopped receiving events, unless a fault explains that.
 func (c *watchChecker) checkSilence(w *openWatch) {
 	since := max(w.openedAt, w.advancedAt)
-	proven := c.marker != nil && w.idle.Stalled(max(since, c.marker.end))
-	suspect := c.marker == nil && c.opt.AllCuts && w.idle.Sent-since >= suspectSilence && w.replaced &&
+	proven := c.markerWrite != nil && w.lastIdleRequest.Stalled(max(since, c.markerWrite.end))
+	suspect := c.markerWrite == nil && c.opt.AllCuts && w.lastIdleRequest.Sent-since >= suspiciousSilenceNs && w.wasReplaced &&
 		(w.role == payload.Live || w.role == payload.Slow)
 	if w.hasAnomaly || (!proven && !suspect) {
 		return
@@ -78,27 +78,27 @@ func (c *watchChecker) checkSilence(w *openWatch) {
 	if pending == nil {
 		return
 	}
-	text := fmt.Sprintf("stopped at revision %d and was silent for %v from %s on, without an error", w.next-1,
-		w.idle.Length(since), quantity.At(since))
-	switch cut := c.explainingCut(w, pending); {
+	text := fmt.Sprintf("stopped at revision %d and was silent for %v from %s on, without an error", w.nextRevision-1,
+		w.lastIdleRequest.Length(since), quantity.At(since))
+	switch cut := c.findExplainingFault(w, pending); {
 	case cut != nil:
 		c.explainedSilences = append(c.explainedSilences, fmt.Sprintf("%s %s: %s may have cut its connection", w.name(),
 			text, cut.Fault))
 	case proven && c.opt.AllCuts:
-		c.report("stalled watch", w, text, w.lastAdvance(), pending.write.step(), c.marker.step(),
-			w.idle.Step(w.idle.Returned, "client %d still received no event", w.client))
+		c.reportAnomaly("stalled watch", w, text, w.lastAdvanceStep(), pending.write.conflictStep(), c.markerWrite.conflictStep(),
+			w.lastIdleRequest.Step(w.lastIdleRequest.Returned, "client %d still received no event", w.client))
 	default:
-		c.undecided = cmp.Or(c.undecided, w.name()+" "+text)
+		c.undecidedReason = cmp.Or(c.undecidedReason, w.name()+" "+text)
 	}
 }
 
 // findExplainingFault returns a period of broken connections that explains why watch w never received the pending
 // change, or nil.
-func (c *watchChecker) explainingCut(w *openWatch, pending *change) *Cut {
+func (c *watchChecker) findExplainingFault(w *openWatch, pending *keyChange) *Cut {
 	// The connection worked when the watch was opened, and after the call of each write that the watch delivered.
 	worked := w.calledAt
-	if i := firstAt(c.log, w.next) - 1; i >= 0 && c.log[i].Revision >= w.from {
-		worked = max(worked, c.log[i].write.start)
+	if i := firstChangeIndex(c.changeLog, w.nextRevision) - 1; i >= 0 && c.changeLog[i].Revision >= w.startRevision {
+		worked = max(worked, c.changeLog[i].write.start)
 	}
 	for i, cut := range c.opt.Cuts {
 		onLink := cut.Node == "" || w.node == "" || cut.Node == w.node
@@ -111,8 +111,8 @@ func (c *watchChecker) explainingCut(w *openWatch, pending *change) *Cut {
 
 // stalledBefore reports whether watch w was already silent well before time t, while its node delivered the pending
 // change or a later one to another watch. Without that proof, the node itself may have been behind.
-func (c *watchChecker) stalledBefore(w *openWatch, pending *change, t int64) bool {
-	t -= cutSlack + w.longestPause
+func (c *watchChecker) stalledBefore(w *openWatch, pending *keyChange, t int64) bool {
+	t -= deliveryToleranceNs + w.longestPause
 	if max(w.openedAt, w.advancedAt) >= t {
 		return false
 	}
@@ -120,8 +120,8 @@ func (c *watchChecker) stalledBefore(w *openWatch, pending *change, t int64) boo
 		if other.node != w.node {
 			return false
 		}
-		r := other.find(0, func(e Entry) bool { return e.Revision >= pending.Revision })
-		return r != nil && r.at < t
+		r := other.findResponse(0, func(e Entry) bool { return e.Revision >= pending.Revision })
+		return r != nil && r.returnedAt < t
 	})
 }
 
@@ -129,7 +129,7 @@ func (c *watchChecker) stalledBefore(w *openWatch, pending *change, t int64) boo
 func (c *watchChecker) checkReachedTarget(owner *watcher) {
 	failure := anomaly.LastError(owner.lastRequest.Error)
 	if len(owner.watches) == 0 {
-		c.undecided = cmp.Or(c.undecided, fmt.Sprintf("client %d could open no watch%s", owner.client, failure))
+		c.undecidedReason = cmp.Or(c.undecidedReason, fmt.Sprintf("client %d could open no watch%s", owner.client, failure))
 		return
 	}
 	w := owner.watches[len(owner.watches)-1]
@@ -137,23 +137,23 @@ func (c *watchChecker) checkReachedTarget(owner *watcher) {
 	if pending == nil {
 		return
 	}
-	since := owner.lastProgress()
-	text := fmt.Sprintf("stopped at revision %d of %d, and its watcher's requests made no progress for %v%s", w.next-1,
+	since := owner.lastProgressTime()
+	text := fmt.Sprintf("stopped at revision %d of %d, and its watcher's requests made no progress for %v%s", w.nextRevision-1,
 		c.targetRevision, owner.lastRequest.Length(since), failure)
 	// A store that refuses the watch may only be short of connections. A store that accepts it must deliver the events.
-	switch waited := c.marker != nil && owner.lastRequest.Stalled(max(since, c.marker.end)); {
-	case waited && w.calledAt > c.marker.end:
-		c.report("stalled watch", w, text, pending.write.step(), c.marker.step(), w.stepBefore(0),
+	switch waited := c.markerWrite != nil && owner.lastRequest.Stalled(max(since, c.markerWrite.end)); {
+	case waited && w.calledAt > c.markerWrite.end:
+		c.reportAnomaly("stalled watch", w, text, pending.write.conflictStep(), c.markerWrite.conflictStep(), w.stepBefore(0),
 			owner.lastRequest.Step(owner.lastRequest.Returned, "client %d gave up", w.client))
 	case waited || (owner.role != payload.Past && owner.role != payload.Future):
-		c.undecided = cmp.Or(c.undecided, w.name()+" "+text)
+		c.undecidedReason = cmp.Or(c.undecidedReason, w.name()+" "+text)
 	}
 }
 
-// lastProgress returns the time at which the watcher's position last advanced.
-func (wr *watcher) lastProgress() (at int64) {
+// lastProgressTime returns the time at which the watcher's position last advanced.
+func (wr *watcher) lastProgressTime() (at int64) {
 	for i, w := range wr.watches {
-		if i == 0 || w.from > wr.watches[i-1].next {
+		if i == 0 || w.startRevision > wr.watches[i-1].nextRevision {
 			at = w.openedAt
 		}
 		at = max(at, w.advancedAt)
@@ -162,8 +162,8 @@ func (wr *watcher) lastProgress() (at int64) {
 }
 
 // lastAdvanceStep returns the step that describes the response after which the watch made no progress.
-func (w *openWatch) lastAdvance() checker.Step {
-	return w.stepBefore(1 + slices.IndexFunc(w.responses, func(r response) bool { return r.at == w.advancedAt }))
+func (w *openWatch) lastAdvanceStep() checker.Step {
+	return w.stepBefore(1 + slices.IndexFunc(w.responses, func(r pollResponse) bool { return r.returnedAt == w.advancedAt }))
 }
 
 // caveats returns the remarks to append to the reason of a passed check.
@@ -171,7 +171,7 @@ func (c *watchChecker) caveats() (text string) {
 	if len(c.explainedSilences) > 0 {
 		text = "; " + checker.Conflict{Text: c.explainedSilences[0], More: len(c.explainedSilences) - 1}.Summary()
 	}
-	if c.marker == nil {
+	if c.markerWrite == nil {
 		text += "; no marker was written after the load, so a stall may be unseen"
 	}
 	return text

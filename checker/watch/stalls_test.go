@@ -30,7 +30,7 @@ func parseTimedScript(script string) []history.Op {
 	return ops
 }
 
-func TestStalledWatchVerdicts(t *testing.T) {
+func TestSilentWatchIsAViolationUnlessAFaultExplainsIt(t *testing.T) {
 	const (
 		// Client 0 is silent from 3 s on. Client 1 receives the next event at 6 s.
 		load     = "watch 1; put k1 v1 =1; poll k1:v1@1; put k1 v2 =2; watch1 2; poll1 k1:v2@2;"
@@ -69,7 +69,7 @@ func TestStalledWatchVerdicts(t *testing.T) {
 	}
 }
 
-func TestUnknownWriteNeedsAnEventOnceProvenApplied(t *testing.T) {
+func TestTimedOutWriteMustProduceAWatchEventOnceKnownToBeApplied(t *testing.T) {
 	const (
 		plain      = "watch 1; put k1 v1 =1; poll k1:v1@1;"
 		coalescing = "watch 1 coalesces; put k1 v1 =1; poll k1:v1@1;"
@@ -105,7 +105,7 @@ func TestUnknownWriteNeedsAnEventOnceProvenApplied(t *testing.T) {
 	}
 }
 
-func TestUndeliveredEventsReportTheirAgeAsLag(t *testing.T) {
+func TestUndeliveredWatchEventReportsItsAgeAsDeliveryLatency(t *testing.T) {
 	c := New(faultFreeOptions)
 	checkWatches(t, c, parseTimedScript("watch 1; put k1 v1 =1; poll k1:v1@1; put k1 v2 =2; final put k9 v9 =3; later poll"))
 	var seconds []int64

@@ -5,15 +5,15 @@ import (
 	"testing"
 )
 
-func TestCoverageMergesTheWatchesOfAKey(t *testing.T) {
+func TestRevisionRangesOfAllWatchesOnAKeyAreMerged(t *testing.T) {
 	c := watchChecker{watches: []*openWatch{
-		{prefix: "a", from: 20, next: 30},
-		{prefix: "a", from: 5, next: 10},
-		{prefix: "", from: 1, next: 5},
-		{prefix: "a", from: 22, next: 25},
-		{prefix: "a", from: 40, next: 40}, // this watch has passed no revision
-		{prefix: "b", from: 30, next: 50},
-		{prefix: "a", from: 10, next: 20, coalesces: true},
+		{prefix: "a", startRevision: 20, nextRevision: 30},
+		{prefix: "a", startRevision: 5, nextRevision: 10},
+		{prefix: "", startRevision: 1, nextRevision: 5},
+		{prefix: "a", startRevision: 22, nextRevision: 25},
+		{prefix: "a", startRevision: 40, nextRevision: 40}, // this watch has passed no revision
+		{prefix: "b", startRevision: 30, nextRevision: 50},
+		{prefix: "a", startRevision: 10, nextRevision: 20, coalesces: true},
 	}}
 	for _, tt := range []struct {
 		key        string
@@ -24,7 +24,7 @@ func TestCoverageMergesTheWatchesOfAKey(t *testing.T) {
 		{"a1", true, revisionRanges{{1, 30}}},
 		{"b1", true, revisionRanges{{1, 5}, {30, 50}}},
 	} {
-		if got := c.coverage(tt.key, tt.coalescing); !slices.Equal(got, tt.want) {
+		if got := c.watchedRevisions(tt.key, tt.coalescing); !slices.Equal(got, tt.want) {
 			t.Errorf("%s, coalescing %t: got %v, want %v", tt.key, tt.coalescing, got, tt.want)
 		}
 	}

@@ -27,56 +27,56 @@ import (
 // memory.
 type watchChecker struct {
 	*revisionChecker
-	opt            Options
-	log            []change // all known changes in the order of their revisions; set by Findings
-	found          anomaly.Set
-	eventCache     [1 << 12]Entry  // a cache by revision, so that equal events share their strings
-	distinctEvents []receivedEvent // the events that were not in eventCache; building the log needs only these
-	writes         []*operation
-	watches        []*openWatch
-	current        map[int]*openWatch // each client's open watch
-	watchers       map[int]*watcher   // the watchers by their client number
+	opt               Options
+	changeLog         []keyChange // all known changes in the order of their revisions; set by Findings
+	watchAnomalies    anomaly.Set
+	eventCache        [1 << 12]Entry  // a cache by revision, so that equal events share their strings
+	distinctEvents    []receivedEvent // the events that were not in eventCache; building the log needs only these
+	writes            []*operation
+	watches           []*openWatch
+	openWatchByClient map[int]*openWatch // each client's open watch
+	watchers          map[int]*watcher   // the watchers by their client number
 
-	otherKeys         map[string]bool // the written keys that are not named like the keys of brownout's workload
+	nonstandardKeys   map[string]bool // the written keys that are not named like the keys of brownout's workload
 	hasExternalEvents bool            // set if a watch received a write of another program
 
-	sightings []sighting
+	observations []keyObservation
 	// unknownRevisionWrites holds, for each key and in call order, the writes that may have taken effect at an unknown
 	// revision.
-	unplaced     map[string][]*operation
-	revisionGaps revisionRanges // the unused revisions above the first revision in changeLog
+	unknownRevisionWrites map[string][]*operation
+	revisionGaps          revisionRanges // the unused revisions above the first revision in changeLog
 
-	marker *operation // the first acknowledged write after the end of the workload, or nil
+	markerWrite *operation // the first acknowledged write after the end of the workload, or nil
 	// targetRevision is the revision that watchers must reach: that of the first write after the end of the workload,
 	// or else that of the last write.
 	targetRevision    int64
-	undecided         string   // the reason why the check is undecided even without an anomaly, or ""
+	undecidedReason   string   // the reason why the check is undecided even without an anomaly, or ""
 	explainedSilences []string // descriptions of the silent watches that a fault explains
 
 	// compactionCalls maps a revision to the call time of its earliest acknowledged compaction.
-	compactions    map[int64]int64
-	maybeCompacted []int64 // the call times of the compactions with an unknown outcome
+	compactionCalls        map[int64]int64
+	unknownCompactionCalls []int64 // the call times of the compactions with an unknown outcome
 }
 
 // An openWatch is a watch that a watcher opened successfully, with its responses.
 type openWatch struct {
-	op                 int64
+	opID               int64
 	calledAt, openedAt int64
 	prefix             string
 	client             int
 	node               string
 	role               payload.Role
-	from               int64
+	startRevision      int64
 	coalesces          bool
-	responses          []response
+	responses          []pollResponse
 	hasAnomaly         bool  // set once the watch has an anomaly; later responses are not checked
-	next               int64 // the first revision that the watch had not passed when it ended
+	nextRevision       int64 // the first revision that the watch had not passed when it ended
 
-	lastEvent    int64        // the highest revision among the watch's events
-	advancedAt   int64        // the time at which nextRevision last increased, or 0 if it never did
-	longestPause int64        // the longest wait for an increase of nextRevision, in ns
-	idle         anomaly.Wait // the latest request during which the watch was open and had no event
-	replaced     bool         // set if lastIdleRequest opened the watcher's next watch
+	lastEventRevision int64        // the highest revision among the watch's events
+	advancedAt        int64        // the time at which nextRevision last increased, or 0 if it never did
+	longestPause      int64        // the longest wait for an increase of nextRevision, in ns
+	lastIdleRequest   anomaly.Wait // the latest request during which the watch was open and had no event
+	wasReplaced       bool         // set if lastIdleRequest opened the watcher's next watch
 }
 
 // A receivedEvent is an event with its origin: response number responseIndex of a watch.
@@ -87,10 +87,10 @@ type receivedEvent struct {
 }
 
 // A pollResponse is the result of one poll of a watch.
-type response struct {
-	op, at              int64
-	events              []Entry
-	progress, compacted int64
+type pollResponse struct {
+	opID, returnedAt                    int64
+	events                              []Entry
+	progressRevision, compactedRevision int64
 }
 
 // Options supply facts about the store and the run that a history does not record. The zero value makes no assumptions.
@@ -105,9 +105,9 @@ type Options struct {
 // New returns an empty checker for watch histories. It is also a [checker.Deriver] of delivery latencies.
 func New(opt Options) checker.Checker {
 	return &watchChecker{
-		revisionChecker: newRevisionChecker(opt), opt: opt, current: map[int]*openWatch{},
-		compactions: map[int64]int64{},
-		watchers:    map[int]*watcher{}, otherKeys: map[string]bool{},
+		revisionChecker: newRevisionChecker(opt), opt: opt, openWatchByClient: map[int]*openWatch{},
+		compactionCalls: map[int64]int64{},
+		watchers:        map[int]*watcher{}, nonstandardKeys: map[string]bool{},
 	}
 }
 
@@ -124,30 +124,30 @@ func (c *watchChecker) Add(op *history.Op) {
 	case Poll:
 		c.addPoll(op, a)
 	case Compact:
-		if _, known := c.compactions[a.Compacted]; ok && !known {
-			c.compactions[a.Compacted] = op.Call
+		if _, known := c.compactionCalls[a.Compacted]; ok && !known {
+			c.compactionCalls[a.Compacted] = op.Call
 		} else if op.Outcome == history.Unknown {
-			c.maybeCompacted = append(c.maybeCompacted, op.Call)
+			c.unknownCompactionCalls = append(c.unknownCompactionCalls, op.Call)
 		}
 	default:
 		if kept := c.add(op, q, a); kept.changes != nil {
 			c.addWrite(kept)
 		} else if ok && !c.opt.Unwatched {
-			c.addSightings(kept, op, a)
+			c.addObservations(kept, op, a)
 		}
 	}
 }
 
 func (c *watchChecker) addWrite(w *operation) {
 	c.writes = append(c.writes, w)
-	if !w.final {
+	if !w.inFinalPhase {
 		c.targetRevision = max(c.targetRevision, w.revision)
-	} else if c.marker == nil && w.outcome == history.OK && w.revision > 0 {
-		c.marker = w
+	} else if c.markerWrite == nil && w.outcome == history.OK && w.revision > 0 {
+		c.markerWrite = w
 	}
 	for _, e := range w.changes {
 		if c.isExternalKey(e.Key) {
-			c.otherKeys[e.Key] = true
+			c.nonstandardKeys[e.Key] = true
 		}
 	}
 }
@@ -159,25 +159,25 @@ func (c *watchChecker) addWatch(op *history.Op, q Query, a Answer) {
 		c.watchers[op.Client] = owner
 	}
 	owner.lastRequest = anomaly.WaitOf(op)
-	if old := c.current[op.Client]; old != nil && c.marker == nil {
-		old.idle = owner.lastRequest
-		old.replaced = true
+	if old := c.openWatchByClient[op.Client]; old != nil && c.markerWrite == nil {
+		old.lastIdleRequest = owner.lastRequest
+		old.wasReplaced = true
 	}
-	delete(c.current, op.Client)
+	delete(c.openWatchByClient, op.Client)
 	if op.Outcome != history.OK {
 		return
 	}
 	w := &openWatch{
-		op: op.ID, calledAt: op.Call, openedAt: op.Return, client: op.Client, node: strings.Clone(op.Node),
-		role: payload.Role(q.Watcher), prefix: strings.Clone(op.Key), from: q.From, coalesces: a.Coalesces,
+		opID: op.ID, calledAt: op.Call, openedAt: op.Return, client: op.Client, node: strings.Clone(op.Node),
+		role: payload.Role(q.Watcher), prefix: strings.Clone(op.Key), startRevision: q.From, coalesces: a.Coalesces,
 	}
-	c.current[op.Client] = w
+	c.openWatchByClient[op.Client] = w
 	c.watches = append(c.watches, w)
 	owner.watches = append(owner.watches, w)
 }
 
 func (c *watchChecker) addPoll(op *history.Op, a Answer) {
-	w := c.current[op.Client]
+	w := c.openWatchByClient[op.Client]
 	if w == nil {
 		return
 	}
@@ -188,16 +188,16 @@ func (c *watchChecker) addPoll(op *history.Op, a Answer) {
 		c.addResponse(w, op, a)
 	}
 	if op.Outcome != history.OK || a.Closed != "" || a.Compacted > 0 {
-		delete(c.current, op.Client)
+		delete(c.openWatchByClient, op.Client)
 	} else if len(a.Events) == 0 {
-		w.idle = owner.lastRequest
+		w.lastIdleRequest = owner.lastRequest
 	}
 }
 
 func (c *watchChecker) addResponse(w *openWatch, op *history.Op, a Answer) {
 	events := a.Events[:0]
 	for _, e := range a.Events {
-		w.lastEvent = max(w.lastEvent, e.Revision)
+		w.lastEventRevision = max(w.lastEventRevision, e.Revision)
 		if e.Deleted {
 			e.Value = ""
 		}
@@ -215,7 +215,7 @@ func (c *watchChecker) addResponse(w *openWatch, op *history.Op, a Answer) {
 		}
 		events = append(events, *kept)
 	}
-	w.responses = appendDoubling(w.responses, response{op.ID, op.Return, events, a.Progress, a.Compacted})
+	w.responses = appendDoubling(w.responses, pollResponse{op.ID, op.Return, events, a.Progress, a.Compacted})
 }
 
 // appendDoubling is like append, but doubles the capacity. For long slices, append would copy each element five times.
@@ -230,7 +230,7 @@ func appendDoubling[T any](all []T, v T) []T {
 func (c *watchChecker) isExternalKey(key string) bool {
 	name, _, _ := strings.Cut(key, "/")
 	_, ofLoad := keyNumber(name)
-	return !ofLoad && !c.otherKeys[key]
+	return !ofLoad && !c.nonstandardKeys[key]
 }
 
 // countEvents returns the number of events that could be compared with the history's writes.
@@ -254,32 +254,32 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	if c.opt.Unwatched {
 		return []checker.Finding{revisions}, nil
 	}
-	c.log = c.changeLog()
-	c.indexUnplaced()
+	c.changeLog = c.buildChangeLog()
+	c.indexUnknownRevisionWrites()
 	c.hasExternalEvents = slices.ContainsFunc(c.distinctEvents,
 		func(r receivedEvent) bool { return c.isExternalKey(r.Key) })
-	if i := slices.IndexFunc(c.log, func(ch change) bool { return ch.write.final }); i >= 0 {
-		c.targetRevision = max(c.targetRevision, c.log[i].Revision)
+	if i := slices.IndexFunc(c.changeLog, func(ch keyChange) bool { return ch.write.inFinalPhase }); i >= 0 {
+		c.targetRevision = max(c.targetRevision, c.changeLog[i].Revision)
 	}
 	for _, w := range c.watches {
 		if !w.hasAnomaly && ctx.Err() == nil {
-			c.checkWatch(w, c.log)
+			c.checkWatch(w, c.changeLog)
 		}
 	}
-	if c.malformed != nil {
+	if c.malformedErr != nil {
 		return []checker.Finding{revisions, anomaly.Malformed("watch", revisions.Why)}, ctx.Err()
 	}
 	if revisions.Verdict != checker.Illegal { // these two checks rely on the order of revisions
 		c.checkRevisionGaps()
-		c.checkSightings()
+		c.checkObservedWrites()
 	}
 	c.checkStalls()
 	events := c.countEvents()
 	if events == 0 && len(c.watches) > 0 {
-		c.undecided = "" // report the lack of evidence instead, which is more informative
+		c.undecidedReason = "" // report the lack of evidence instead, which is more informative
 	}
-	watch := c.found.Finding(anomaly.Check{
-		Name: "watch", Main: true, N: events, Unit: "events", Undecided: c.undecided,
+	watch := c.watchAnomalies.Finding(anomaly.Check{
+		Name: "watch", Main: true, N: events, Unit: "events", Undecided: c.undecidedReason,
 		Passed:  fmt.Sprintf("%d events in order and complete (%d watches)%s", events, len(c.watches), c.caveats()),
 		Missing: fmt.Sprintf("%d watches received no event", len(c.watches)),
 	})
@@ -287,19 +287,19 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 }
 
 // firstChangeIndex returns the index of the first change whose revision is at least the given revision.
-func firstAt(log []change, revision int64) int {
+func firstChangeIndex(log []keyChange, revision int64) int {
 	return sort.Search(len(log), func(i int) bool { return log[i].Revision >= revision })
 }
 
 // checkWatch compares a watch's responses with the log, up to its first anomaly.
-func (c *watchChecker) checkWatch(w *openWatch, log []change) {
-	w.next = w.from
+func (c *watchChecker) checkWatch(w *openWatch, log []keyChange) {
+	w.nextRevision = w.startRevision
 	// needed is like w.nextRevision, but ignores progress notifications, which a store need not remember.
-	needed := w.from
-	log = log[firstAt(log, w.from):]
+	needed := w.startRevision
+	log = log[firstChangeIndex(log, w.startRevision):]
 	// advancePast advances the watch past a revision. got holds that revision's events in response i.
-	cover := func(i int, revision int64, got []Entry) bool {
-		at := w.responses[i].at
+	advancePast := func(i int, revision int64, got []Entry) bool {
+		at := w.responses[i].returnedAt
 		for ; len(log) > 0 && log[0].Revision <= revision; log = log[1:] {
 			ch := &log[0]
 			if !slices.Contains(got, ch.Entry) && w.matchesKey(ch.Key) && !c.mayHaveCoalesced(w, ch, revision, at) {
@@ -307,8 +307,8 @@ func (c *watchChecker) checkWatch(w *openWatch, log []change) {
 				return false
 			}
 		}
-		if revision >= w.next {
-			w.next = revision + 1
+		if revision >= w.nextRevision {
+			w.nextRevision = revision + 1
 			w.longestPause = max(w.longestPause, at-max(w.openedAt, w.advancedAt))
 			w.advancedAt = at
 		}
@@ -321,56 +321,56 @@ func (c *watchChecker) checkWatch(w *openWatch, log []change) {
 			for n < len(rest) && rest[n].Revision == rest[0].Revision && !slices.Contains(rest[:n], rest[n]) {
 				n++
 			}
-			if rest[0].Revision < w.next {
+			if rest[0].Revision < w.nextRevision {
 				c.reportOldEvent(w, i, len(r.events)-len(rest))
 				return
 			}
-			if !cover(i, rest[0].Revision, rest[:n]) {
+			if !advancePast(i, rest[0].Revision, rest[:n]) {
 				return
 			}
-			needed = w.next
+			needed = w.nextRevision
 			rest = rest[n:]
 		}
-		if r.progress > 0 && r.progress < w.next-1 {
-			c.report("progress went back", w, fmt.Sprintf("was notified of progress %d when it needed revision %d next",
-				r.progress, w.next), w.stepBefore(i), w.step(r))
+		if r.progressRevision > 0 && r.progressRevision < w.nextRevision-1 {
+			c.reportAnomaly("progress went back", w, fmt.Sprintf("was notified of progress %d when it needed revision %d next",
+				r.progressRevision, w.nextRevision), w.stepBefore(i), w.responseStep(r))
 			return
 		}
-		if r.progress > 0 && !cover(i, r.progress, nil) {
+		if r.progressRevision > 0 && !advancePast(i, r.progressRevision, nil) {
 			return
 		}
 		if why := c.falseCompactionReason(r, needed); why != "" {
-			c.report("false compaction", w, fmt.Sprintf("was cancelled by a compaction at revision %d, but %s",
-				r.compacted, why), w.stepBefore(i), w.step(r))
+			c.reportAnomaly("false compaction", w, fmt.Sprintf("was cancelled by a compaction at revision %d, but %s",
+				r.compactedRevision, why), w.stepBefore(i), w.responseStep(r))
 		}
 	}
 }
 
 // reportAnomaly records an anomaly of watch w, and marks the watch so that its later responses are not checked.
-func (c *watchChecker) report(label string, w *openWatch, text string, steps ...checker.Step) {
+func (c *watchChecker) reportAnomaly(label string, w *openWatch, text string, steps ...checker.Step) {
 	w.hasAnomaly = true
-	c.found.Add(label, func() (string, []checker.Step) { return w.name() + " " + text, slices.Compact(steps) })
+	c.watchAnomalies.Add(label, func() (string, []checker.Step) { return w.name() + " " + text, slices.Compact(steps) })
 }
 
 // reportSkipped reports that response i advanced past change ch without delivering it. got holds the events with which
 // the response advanced, and is nil for a progress notification.
-func (c *watchChecker) reportSkipped(w *openWatch, i int, ch *change, got []Entry) {
+func (c *watchChecker) reportSkipped(w *openWatch, i int, ch *keyChange, got []Entry) {
 	r := &w.responses[i]
-	steps := []checker.Step{ch.write.step(), w.stepBefore(i), w.step(r)}
-	if ch.witness != nil {
-		steps = append(steps, *ch.witness)
+	steps := []checker.Step{ch.write.conflictStep(), w.stepBefore(i), w.responseStep(r)}
+	if ch.proofStep != nil {
+		steps = append(steps, *ch.proofStep)
 	}
-	late := w.find(i, func(e Entry) bool { return e == ch.Entry })
+	late := w.findResponse(i, func(e Entry) bool { return e == ch.Entry })
 	if late != nil {
-		steps = append(steps, w.step(late))
+		steps = append(steps, w.responseStep(late))
 	}
 	label := "missing event"
 	text := "never received " + describeEvent(ch.Entry)
 	switch {
-	case got == nil && (late != nil || w.find(i+1, func(Entry) bool { return true }) == nil):
+	case got == nil && (late != nil || w.findResponse(i+1, func(Entry) bool { return true }) == nil):
 		label = "early progress"
 		text = fmt.Sprintf("was notified of progress %d before it had received %s",
-			r.progress, describeEvent(ch.Entry))
+			r.progressRevision, describeEvent(ch.Entry))
 	case late == nil:
 	case got[0].Revision == ch.Revision && late != r:
 		label = "split revision"
@@ -380,32 +380,32 @@ func (c *watchChecker) reportSkipped(w *openWatch, i int, ch *change, got []Entr
 		text = fmt.Sprintf("received %s after revision %d", describeEvent(ch.Entry),
 			got[0].Revision)
 	}
-	c.report(label, w, text, steps...)
+	c.reportAnomaly(label, w, text, steps...)
 }
 
 // reportOldEvent reports event n of response i, whose revision the watch had already passed.
 func (c *watchChecker) reportOldEvent(w *openWatch, i, n int) {
 	r := &w.responses[i]
 	e := r.events[n]
-	switch first := w.find(0, func(o Entry) bool { return o == e }); {
-	case e.Revision < w.from:
-		c.report("event before the start", w, "received "+describeEvent(e), w.stepBefore(0), w.step(r))
+	switch first := w.findResponse(0, func(o Entry) bool { return o == e }); {
+	case e.Revision < w.startRevision:
+		c.reportAnomaly("event before the start", w, "received "+describeEvent(e), w.stepBefore(0), w.responseStep(r))
 	case first != r || slices.Contains(r.events[:n], e):
-		c.report("duplicate event", w, "received "+describeEvent(e)+" twice", w.step(first), w.stepBefore(i), w.step(r))
+		c.reportAnomaly("duplicate event", w, "received "+describeEvent(e)+" twice", w.responseStep(first), w.stepBefore(i), w.responseStep(r))
 	default:
-		c.report("event out of order", w, fmt.Sprintf("received %s after revision %d", describeEvent(e), w.next-1),
-			w.stepBefore(i), w.step(r))
+		c.reportAnomaly("event out of order", w, fmt.Sprintf("received %s after revision %d", describeEvent(e), w.nextRevision-1),
+			w.stepBefore(i), w.responseStep(r))
 	}
 }
 
 // falseCompactionReason returns the reason why a response that reports a compaction is wrong, or "".
-func (c *watchChecker) falseCompactionReason(r *response, needed int64) string {
-	at, acknowledged := c.compactions[r.compacted]
+func (c *watchChecker) falseCompactionReason(r *pollResponse, needed int64) string {
+	at, acknowledged := c.compactionCalls[r.compactedRevision]
 	switch {
-	case r.compacted == 0:
-	case r.compacted <= needed:
+	case r.compactedRevision == 0:
+	case r.compactedRevision <= needed:
 		return fmt.Sprintf("it needed only revisions from %d on", needed)
-	case !c.opt.SoleCompactor, acknowledged && at <= r.at, len(c.maybeCompacted) > 0 && c.maybeCompacted[0] <= r.at:
+	case !c.opt.SoleCompactor, acknowledged && at <= r.returnedAt, len(c.unknownCompactionCalls) > 0 && c.unknownCompactionCalls[0] <= r.returnedAt:
 	default:
 		return "no client had requested that compaction"
 	}
@@ -413,13 +413,13 @@ func (c *watchChecker) falseCompactionReason(r *response, needed int64) string {
 }
 
 func (w *openWatch) name() string {
-	return fmt.Sprintf("a %s watch on %s from revision %d", cmp.Or(w.role, payload.Live), w.node, w.from)
+	return fmt.Sprintf("a %s watch on %s from revision %d", cmp.Or(w.role, payload.Live), w.node, w.startRevision)
 }
 
 func (w *openWatch) matchesKey(key string) bool { return strings.HasPrefix(key, w.prefix) }
 
-// find returns the first response from index i on that has a matching event, or nil.
-func (w *openWatch) find(i int, match func(Entry) bool) *response {
+// findResponse returns the first response from index i on that has a matching event, or nil.
+func (w *openWatch) findResponse(i int, match func(Entry) bool) *pollResponse {
 	for ; i < len(w.responses); i++ {
 		if slices.ContainsFunc(w.responses[i].events, match) {
 			return &w.responses[i]
@@ -431,23 +431,23 @@ func (w *openWatch) find(i int, match func(Entry) bool) *response {
 // stepBefore returns the step that precedes response i: the previous response, or the opening of the watch.
 func (w *openWatch) stepBefore(i int) checker.Step {
 	if i == 0 {
-		text := fmt.Sprintf("client %d opened a watch on %s from revision %d", w.client, w.node, w.from)
-		return checker.Step{Op: w.op, At: w.openedAt, Text: text}
+		text := fmt.Sprintf("client %d opened a watch on %s from revision %d", w.client, w.node, w.startRevision)
+		return checker.Step{Op: w.opID, At: w.openedAt, Text: text}
 	}
-	return w.step(&w.responses[i-1])
+	return w.responseStep(&w.responses[i-1])
 }
 
-func (w *openWatch) step(r *response) checker.Step {
+func (w *openWatch) responseStep(r *pollResponse) checker.Step {
 	var what string
 	switch n := len(r.events); {
 	case n == 1:
 		what = describeEvent(r.events[0])
 	case n > 1:
 		what = fmt.Sprintf("%d events of revisions %d to %d", n, r.events[0].Revision, r.events[n-1].Revision)
-	case r.compacted > 0:
-		what = fmt.Sprintf("compacted at revision %d", r.compacted)
+	case r.compactedRevision > 0:
+		what = fmt.Sprintf("compacted at revision %d", r.compactedRevision)
 	default:
-		what = fmt.Sprintf("progress %d", r.progress)
+		what = fmt.Sprintf("progress %d", r.progressRevision)
 	}
-	return checker.Step{Op: r.op, At: r.at, Text: fmt.Sprintf("client %d received %s", w.client, what)}
+	return checker.Step{Op: r.opID, At: r.returnedAt, Text: fmt.Sprintf("client %d received %s", w.client, what)}
 }

@@ -115,7 +115,7 @@ func checkWatches(t testing.TB, c checker.Checker, ops []history.Op) (report []c
 	return report, labels
 }
 
-func TestWatchAnomalies(t *testing.T) {
+func TestWatchCheckerDetectsEventRevisionAndSnapshotViolations(t *testing.T) {
 	const (
 		three = "put k1 v1 =2; put k2 v2 =3; delete k1 =4; watch 2;"
 		txn   = "txn k1 v1 =2; watch 2;"
@@ -211,7 +211,7 @@ func TestWatchCheckIsInconclusiveWithoutEnoughEvidence(t *testing.T) {
 	}
 }
 
-func TestDeliveryLagIsMeasuredFromTheWriteDueTime(t *testing.T) {
+func TestWatchEventLatencyIsMeasuredFromTheWritesScheduledTime(t *testing.T) {
 	ops := parseScript("watch 2; put k1 v1 =2; put k2 v2 =3; poll k1:v1@2 k2:v2@3")
 	ops[1].Due -= 4
 	c := New(faultFreeOptions)
@@ -250,7 +250,7 @@ type modelStore struct {
 
 // generateCorrectHistory returns a history of n concurrent operations, some of which fail or time out, and of watchers
 // that resume often.
-func correctHistory(seed uint64, n, watchers int) []history.Op {
+func generateCorrectHistory(seed uint64, n, watchers int) []history.Op {
 	m := &modelStore{random: rand.New(rand.NewPCG(seed, 0)), state: map[string]Entry{}}
 	keys := 1 + m.random.IntN(40)
 	for i := range int64(n) {
@@ -258,17 +258,17 @@ func correctHistory(seed uint64, n, watchers int) []history.Op {
 		if (kind == Compact && m.random.IntN(10) > 0) || (n > 10_000 && kind != history.Delete) {
 			kind = history.Put
 		}
-		m.operate(1000+10*i, watchRequest(i+1, kind, "k"+strconv.Itoa(m.random.IntN(keys))))
+		m.recordOp(1000+10*i, watchRequest(i+1, kind, "k"+strconv.Itoa(m.random.IntN(keys))))
 	}
 	for client := range watchers {
-		m.watch(client)
+		m.recordWatcher(client)
 	}
 	slices.SortStableFunc(m.ops, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
 	return m.ops
 }
 
 // recordOp records an operation that takes effect at time now, if it takes effect at all.
-func (m *modelStore) operate(now int64, req history.Request) {
+func (m *modelStore) recordOp(now int64, req history.Request) {
 	op := history.Op{
 		ID: int64(len(m.ops) + 1), Key: req.Key, Kind: req.Kind, Outcome: history.OK,
 		Call: now - m.random.Int64N(100), Return: now + m.random.Int64N(100),
@@ -308,7 +308,7 @@ func (m *modelStore) apply(now int64, op *history.Op, req history.Request) (a An
 		}
 	case Compact:
 		a.Compacted, m.compactedRevision = next-1, next-1
-		m.ops = append(m.ops, m.compactedWatch(now)...)
+		m.ops = append(m.ops, m.cancelledWatchOps(now)...)
 	case history.Delete:
 		q.Delete = req.Key
 	default:
@@ -337,8 +337,8 @@ func watchOp(client int, at int64, kind history.Kind, request, reply history.Dat
 	}
 }
 
-// compactedWatch returns the operations of a watch that starts before the compacted revision and is cancelled.
-func (m *modelStore) compactedWatch(now int64) []history.Op {
+// cancelledWatchOps returns the operations of a watch that starts before the compacted revision and is cancelled.
+func (m *modelStore) cancelledWatchOps(now int64) []history.Op {
 	if m.compactedRevision < 2 {
 		return nil
 	}
@@ -349,7 +349,7 @@ func (m *modelStore) compactedWatch(now int64) []history.Op {
 }
 
 // recordWatcher records the watches and polls with which a client receives every event in the store's log.
-func (m *modelStore) watch(client int) {
+func (m *modelStore) recordWatcher(client int) {
 	for sent := 0; sent < len(m.log); {
 		if sent == 0 || m.random.IntN(50) == 0 {
 			from := Query{From: int64(sent + 1), Watcher: string(payload.Resuming)}
@@ -367,7 +367,7 @@ func (m *modelStore) watch(client int) {
 
 func TestCorrectHistoriesPassAndAnyLostEventIsFound(t *testing.T) {
 	for seed := range uint64(100) {
-		ops := correctHistory(seed, 200, 2)
+		ops := generateCorrectHistory(seed, 200, 2)
 		report, _ := checkWatches(t, New(faultFreeOptions), ops)
 		for _, c := range report {
 			if c.Verdict != checker.OK {
@@ -393,13 +393,13 @@ func TestCorrectHistoriesPassAndAnyLostEventIsFound(t *testing.T) {
 	}
 }
 
-func TestNextKeyFollowsTheOrderOfNames(t *testing.T) {
+func TestNextKeyNumberEnumeratesNumbersInLexicographicOrder(t *testing.T) {
 	for _, count := range []int{1, 2, 10, 11, 100, 101, 1234} {
 		var got, want []string
 		for n := range count {
 			want = append(want, strconv.Itoa(n))
 		}
-		for n, more := 0, true; more; n, more = nextKey(n, count) {
+		for n, more := 0, true; more; n, more = nextKeyNumber(n, count) {
 			got = append(got, strconv.Itoa(n))
 		}
 		if slices.Sort(want); !slices.Equal(got, want) {
@@ -428,7 +428,7 @@ func FuzzDecodeAgreesWithJSON(f *testing.F) {
 
 // BenchmarkWatchCheck checks a million events.
 func BenchmarkWatchCheck(b *testing.B) {
-	ops := correctHistory(1, 250_000, 5)
+	ops := generateCorrectHistory(1, 250_000, 5)
 	for b.Loop() {
 		report, _ := checkWatches(b, New(faultFreeOptions), ops)
 		var events float64
