@@ -8,7 +8,7 @@ import (
 	"brownout/internal/report/plot"
 )
 
-// chartOf returns the chart of a metric in the units that its axes name, and false if no trial has the metric.
+// newMetricChart returns the chart of a metric in the units that its axes name, and false if no trial has the metric.
 func chartOf(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r sweep.Results) (plot.Chart, bool) {
 	var c plot.Chart
 	xName, category := d.Categories()

@@ -9,10 +9,12 @@ import (
 	"brownout/internal/run"
 )
 
-// mapFile is the name of the stability map in [FiguresDir].
+// stabilityMapFile is the name of the stability map's chart in [FiguresDir], without an extension.
 const mapFile = "stability-map"
 
-// mapOf returns the stability map: a column for each trigger, a mark for each trial's load, and the boundary.
+// newStabilityChart returns the chart of the stability map: a column for each triggering fault, a mark at each trial's
+// load, and a line at the highest load from which the store recovered. It returns false if the sweep has no such
+// results.
 func mapOf(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 	c := plot.Chart{Title: "Recovery by trigger and load", X: "Trigger"}
 	if r.Map == nil {

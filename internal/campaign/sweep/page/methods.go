@@ -13,7 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
-// round rounds an estimated dose to three significant digits.
+// roundToThreeDigits rounds an estimated threshold to three significant digits.
 func round(v float64) float64 {
 	if v <= 0 || math.IsInf(v, 0) {
 		return v

@@ -19,7 +19,7 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// Names in a sweep's directory.
+// Names of the files and the directory that this package writes into a sweep's directory.
 const (
 	File        = "sweep.html"
 	FiguresDir  = "figures"
@@ -140,7 +140,7 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 	return slices.Concat(out, r.Notes, d.MapLines(r.Map))
 }
 
-// A row is one trial in the page's table of runs.
+// A trialRow is one trial in the page's table of runs.
 type row struct {
 	sweep.Trial
 	Legend, Link, Value string
