@@ -20,8 +20,8 @@ func offeredRates(l plan.Load) map[string]float64 {
 	return out
 }
 
-// maxArrivalSDs is the largest difference between actual and planned arrivals, in standard deviations, that counts as
-// random variation.
+// maxArrivalStdDevs is the largest difference between actual and planned arrivals, in standard deviations, that counts
+// as random variation.
 const maxArrivalSDs = 4
 
 // arrivalCorrection returns the factor that removes the random variation of Poisson arrivals from a phase's throughput.

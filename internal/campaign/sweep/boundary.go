@@ -11,16 +11,19 @@ import (
 	"brownout/scenarios"
 )
 
-// targetLoadRatio is the ratio of the lowest unsafe load to the highest safe load at which bisection ends.
+// targetLoadRatio is the precision at which the bisection for the highest safe load ends: the ratio of the lowest load
+// at which the store does not recover to the highest load at which it does.
 const targetLoadRatio = 1.08
 
-// asksForMap reports whether a limit asks for the boundary between recovery and metastable failure.
+// requestsStabilityMap reports whether an entry of the sweep's limits asks for the load at which the store stops
+// recovering and fails metastably.
 func asksForMap(limit string) bool {
 	return slices.Contains([]string{"recovers", "metastable", "recovery is metastable"},
 		strings.ToLower(strings.Join(strings.Fields(limit), " ")))
 }
 
-// planMap makes the load the x axis of a sweep that asks for a stability map.
+// prepareStabilityMap makes the load the x axis of a sweep that searches for the highest load at which the store
+// recovers. It returns an error if the sweep does not allow that.
 func (d *Design) planMap(limit scenarios.Words) error {
 	s := d.Sweep
 	i := slices.IndexFunc(s.Factors, func(f scenarios.Factor) bool { return f.Path == loadPath })
@@ -49,8 +52,9 @@ func (d *Design) planMap(limit scenarios.Words) error {
 	return nil
 }
 
-// whyUnclassified returns why a run's recovery class cannot be used in a stability map, or "" if it can. A collapsed
-// store often makes the run as a whole inconclusive, but its recovery class is still valid.
+// whyRecoveryUnclassified returns why a run's recovery class, such as "recovered" or "metastable", cannot be used in a
+// stability map, or "" if it can. A collapsed store often makes the run as a whole inconclusive, but its recovery class
+// is still valid.
 func whyUnclassified(r run.Result) string {
 	switch {
 	case r.Interrupted:
@@ -80,7 +84,8 @@ func whyUnclassified(r run.Result) string {
 	return ""
 }
 
-// A Cell counts the recovery classes of one setting's valid trials.
+// A Cell is one point of a stability map. It counts the valid trials at one load by their recovery class, such as
+// "recovered" or "metastable".
 type Cell struct {
 	Setting Setting                   `json:"-"`
 	Load    float64                   `json:"load"`
@@ -89,29 +94,30 @@ type Cell struct {
 	safe, unsafe int
 }
 
-// A Boundary is the highest safe load for one trigger. Safe is 0 if no tested load was safe, and Unsafe is 0 if no
-// tested load was unsafe.
+// A Boundary is the highest load at which the store recovers from one triggering fault. [Boundary.Safe] is 0 if the
+// store recovered at no tested load, and [Boundary.Unsafe] is 0 if it recovered at all of them.
 type Boundary struct {
-	Curve  string            `json:"curve,omitempty"`
-	Legend string            `json:"-"` // readable form of Curve
-	Safe   float64           `json:"highest_safe_load"`
-	Unsafe float64           `json:"lowest_unsafe_load"`
-	Beyond run.RecoveryClass `json:"class_beyond,omitempty"` // the most frequent class at Unsafe
+	Curve  string  `json:"curve,omitempty"`
+	Legend string  `json:"-"` // readable form of Curve
+	Safe   float64 `json:"highest_safe_load"`
+	Unsafe float64 `json:"lowest_unsafe_load"`
+	// the most frequent recovery class at the lowest unsafe load
+	Beyond run.RecoveryClass `json:"class_beyond,omitempty"`
 	Runs   int               `json:"runs"`
-	Mixed  int               `json:"contradicting_runs"` // number of trials on the wrong side of the boundary
-	Cells  []Cell            `json:"cells"`              // ordered by load
+	Mixed  int               `json:"contradicting_runs"` // number of trials whose result contradicts the boundary
+	Cells  []Cell            `json:"cells"`              // the tested loads and their results, in ascending order
 
-	split int // index of the first unsafe cell
+	split int // index in Cells of the lowest unsafe load
 }
 
-// A Map is a stability map: the highest load at which the store recovers, for each trigger of a sweep. Loads are in the
-// unit of the sweep's load factor.
+// A Map is a stability map: the highest load at which the store recovers, for each triggering fault of a sweep. Loads
+// are in the unit in which the sweep file gives them.
 type Map struct {
 	Safe       float64    `json:"highest_safe_load"` // highest load that is safe for every trigger; 0 if there is none
 	Boundaries []Boundary `json:"boundaries"`
 }
 
-// boundary splits a curve's loads into safe and unsafe so that the fewest trials are on the wrong side. If several
+// findBoundary splits a curve's loads into safe and unsafe so that the fewest trials are on the wrong side. If several
 // splits are equally good, it chooses the one at the lowest load.
 func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 	b := Boundary{Curve: d.Label(c.Setting), Legend: d.Legend(c.Setting), Cells: []Cell{}}
@@ -154,7 +160,7 @@ func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 	return b
 }
 
-// stabilityMap returns the boundaries of all curves, or nil if the sweep asks for none.
+// stabilityMap returns the highest safe load of each curve, or nil if the sweep does not ask for a stability map.
 func (d *Design) stabilityMap(trials []Trial) *Map {
 	if !d.Map {
 		return nil
@@ -168,8 +174,9 @@ func (d *Design) stabilityMap(trials []Trial) *Map {
 	return m
 }
 
-// searchBoundary returns the next settings of a curve: its listed loads once, then a bisection, and then repeats on
-// both sides of the boundary. A repeat that contradicts the first trial moves the boundary, and the bisection resumes.
+// nextBoundarySettings returns the settings to run next in the search for a curve's highest safe load: the listed loads
+// once, then a bisection, and then repeats on both sides of the boundary. A repeat that contradicts the first trial
+// moves the boundary, and the bisection resumes.
 func (d *Design) searchBoundary(c Curve, before []Trial) []Setting {
 	needingTrials := func(trials int, settings ...Setting) []Setting {
 		return slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool {

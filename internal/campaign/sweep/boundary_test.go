@@ -17,7 +17,7 @@ search: true
 `
 
 // simulateMapSweep simulates a sweep of a store that becomes metastable above the load that criticalLoads gives for
-// each trigger. That load varies randomly from trial to trial, by the relative amount noise.
+// each triggering fault. That load varies randomly from trial to trial, by the relative amount noise.
 func simulateMapSweep(
 	t *testing.T, d *Design, noiseSeed uint64, noise float64, criticalLoads map[string]float64,
 ) (done []Trial) {

@@ -7,21 +7,23 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Point summarizes a metric over the valid trials of one setting.
+// A Point summarizes a metric over the valid trials of one setting. It is one point of a plotted curve.
 type Point struct {
 	Setting
-	Dose      float64 // value of the numeric factor; 0 if there is none
+	// the swept value, which is the value of the numeric field on the x axis; 0 if there is no such field
+	Dose      float64
 	N         int
-	Mid       float64 // geometric mean, or arithmetic mean if the metric may be 0
-	Low, High float64 // 95 % confidence interval, or the range for counts
+	Mid       float64 // geometric mean of the trials' values, or their arithmetic mean if the metric may be 0
+	Low, High float64 // 95 % confidence interval of the mean, or the range of the values if the metric counts events
 
 	values []float64 // the metric's value in each valid trial
 	sd     float64   // standard deviation of the logarithms of values
 }
 
-// A Curve is a group of settings that differ only in the dose, the numeric factor on the x axis.
+// A Curve is a group of settings that differ only in the swept value, which is the value of the numeric field on the x
+// axis.
 type Curve struct {
-	Setting // the levels that all settings in Doses share; the dose's level is ""
+	Setting // the field values that all settings of the curve share; the swept field's value is ""
 	Doses   []Setting
 }
 
@@ -30,7 +32,7 @@ const (
 	minPositiveValue = 1e-3 // replaces smaller metric values, because 0 has no logarithm
 )
 
-// pointOf summarizes a metric over the valid trials of a setting.
+// newPoint summarizes a metric over the valid trials of a setting.
 func pointOf(f Metric, s Setting, trials []Trial) Point {
 	var values []float64
 	for i := range trials {
@@ -44,7 +46,8 @@ func pointOf(f Metric, s Setting, trials []Trial) Point {
 	return Point{Setting: s}.withValues(f, values)
 }
 
-// withValues returns a point with p's setting and dose whose statistics are computed from the given values of f.
+// withValues returns a point with p's setting and swept value, whose statistics are computed from the given values of
+// the metric f.
 func (p Point) withValues(f Metric, values []float64) Point {
 	p = Point{Setting: p.Setting, Dose: p.Dose, values: values}
 	p.N = len(values)
@@ -75,7 +78,7 @@ func (p Point) withValues(f Metric, values []float64) Point {
 	return p
 }
 
-// Points returns a curve's points for a metric, ordered by dose.
+// Points returns a curve's points for a metric, in ascending order of the swept value.
 func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 	for _, s := range c.Doses {
 		p := pointOf(f, s, trials)
@@ -120,13 +123,13 @@ func (d *Design) listedCurves() (out []Curve) {
 	return out
 }
 
-// curveOf returns the setting that identifies the curve of s: s without its dose.
+// curveOf returns the setting that identifies the curve of s, which is s without its swept value.
 func (d *Design) curveOf(s Setting) Setting {
 	s.Levels = d.levelsWithoutDose(s)
 	return s
 }
 
-// levelsWithoutDose returns a copy of a setting's levels in which the dose's level is "".
+// levelsWithoutSweptValue returns a copy of a setting's field values in which the value of the swept field is "".
 func (d *Design) levelsWithoutDose(s Setting) []string {
 	out := slices.Clone(s.Levels)
 	if d.Dose >= 0 {

@@ -14,7 +14,7 @@ import (
 	"brownout/scenarios"
 )
 
-// Label returns a setting's short name: each factor's field and value.
+// Label returns a setting's short name, which lists each varied field with its value.
 func (d *Design) Label(s Setting) string {
 	var out []string
 	for i, l := range s.Levels {
@@ -31,8 +31,8 @@ func (d *Design) Label(s Setting) string {
 	return strings.Join(out, ", ")
 }
 
-// uniqueName returns a factor's path as shortened by short. If another factor has the same short name, it returns the
-// whole path without "timeline.".
+// uniqueName returns the path of a varied field as shortened by short. If another varied field has the same short name,
+// it returns the whole path without "timeline.".
 func (d *Design) uniqueName(factor int, short func(path string) string) string {
 	path := d.Sweep.Factors[factor].Path
 	if slices.ContainsFunc(d.Sweep.Factors,
@@ -119,7 +119,7 @@ func (d *Design) trialDuration(done []Trial) time.Duration {
 		(sc.Timeline.Length()+runOverhead)/time.Duration(len(d.settings)+len(d.controls))
 }
 
-// Describe prints the design and the first block.
+// Describe prints the sweep's varied fields, its goals, and the order of its next block of trials.
 func (d *Design) Describe(w io.Writer, done []Trial) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, d.Estimate(done))
@@ -151,7 +151,7 @@ func (d *Design) Describe(w io.Writer, done []Trial) error {
 	return err
 }
 
-// An Outline is the JSON form of [Design.Describe].
+// An Outline summarizes the remaining work of a sweep. It is the JSON form of the text that [Design.Describe] prints.
 type Outline struct {
 	Name      string   `json:"name"`
 	Settings  int      `json:"settings"`
@@ -176,7 +176,7 @@ func (d *Design) Outline(done []Trial) Outline {
 	return o
 }
 
-// Line returns a trial's progress line, with the main metric and those of the limits.
+// Line returns a trial's progress line, with the values of the main metric and of the metrics in the sweep's limits.
 func (d *Design) Line(v Trial) string {
 	text := fmt.Sprintf("block %-3d %-40s", v.Block+1, d.Label(v.Setting))
 	if v.Excluded != "" {

@@ -13,46 +13,47 @@ import (
 	"brownout/scenarios"
 )
 
-// A Setting is a value for each factor. A control runs without faults, and has "" for the
-// factors that are fields of faults.
+// A Setting is one combination of values (levels) for the scenario fields that a sweep varies (its factors). A control
+// setting runs without faults, and has "" for the factors that are fields of faults.
 type Setting struct {
 	Levels  []string `json:"levels"`
 	Control bool     `json:"control,omitempty"`
-	Way     string   `json:"way,omitempty"` // direction of a load ramp (stairs): up or down
+	Way     string   `json:"way,omitempty"` // direction of the load ramp, "up" or "down", in a sweep with stairs
 }
 
 func (s Setting) equal(o Setting) bool {
 	return s.Control == o.Control && s.Way == o.Way && slices.Equal(s.Levels, o.Levels)
 }
 
-// A Design decides which settings run, in which order and how often.
+// A Design is the plan of a sweep. It decides which settings run, in which order and how often.
 type Design struct {
 	Sweep  *scenarios.Sweep
-	Metric Metric  // main metric
+	Metric Metric  // the main metric, which the sweep reports for each setting
 	Within float64 // target relative half-width of Metric's confidence interval; 0 for a fixed number of runs
 	Limits []Limit
-	Dose   int // index of the numeric factor on the x axis; -1 if there is none
+	Dose   int // index of the swept factor, the numeric field on the x axis; -1 if there is none
 	Shard  Shard
-	Map    bool // whether the sweep finds the boundary of metastable failure
+	Map    bool // whether the sweep searches for the load above which the store fails metastably
 
 	settings     []Setting
 	controls     []Setting
-	isFaultField []bool // for each factor, whether its path is under one of triggerPaths
-	scale        scale  // parses and formats the levels of the dose factor
+	isFaultField []bool // for each factor, whether its path is under one of disturbancePaths
+	scale        scale  // parses and formats the values of the swept factor
 
-	scopes []metric.Scope // what the trials of the settings can measure
+	scopes []metric.Scope // the operations, phases and faults that metrics can refer to in the settings' scenarios
 	stored bool           // whether the sweep was loaded from its directory; its metrics are then not validated
 
-	operations map[int]string // class of file operation by fault index; see [Design.operation]
+	// type of file operation that each fault affects, by fault index; see [Design.fileOpOfFault]
+	operations map[int]string
 }
 
 // faultsPath is the path of the list of faults in a scenario.
 const faultsPath = "timeline.faults"
 
-// triggerPaths are the fields that a control leaves out.
+// disturbancePaths are the scenario fields that a fault-free control run leaves out.
 var triggerPaths = []string{faultsPath, "timeline.load", "timeline.actions", "timeline.repeat"}
 
-// New returns the design of a sweep of at most allowed runs. Its errors carry file positions.
+// New returns the design of a sweep of at most maxRuns runs. Its errors carry file positions.
 func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 	return newDesign(s, shard, allowed, false)
 }
@@ -93,7 +94,8 @@ func newDesign(s *scenarios.Sweep, shard Shard, allowed int, stored bool) (*Desi
 	return d, d.checkStanding()
 }
 
-// Repeats returns the range of repetitions per setting. It is a single number without until or search.
+// Repeats returns the range of repetitions per setting. It is a single number unless the sweep file sets "until" or
+// "search".
 func (d *Design) Repeats() scenarios.Repeats {
 	r := d.Sweep.Repeats
 	if d.Within == 0 && !d.Sweep.Search {
@@ -102,7 +104,7 @@ func (d *Design) Repeats() scenarios.Repeats {
 	return r
 }
 
-// expandSettings fills in d.settings and d.controls. It returns an error if the sweep may need more than allowed runs
+// expandSettings fills in d.settings and d.controls. It returns an error if the sweep may need more than maxRuns runs
 // or has too many settings.
 func (d *Design) expandSettings(allowed int) error {
 	s := d.Sweep
@@ -155,7 +157,7 @@ func (d *Design) expandSettings(allowed int) error {
 	return nil
 }
 
-// controlOf returns the fault-free setting that the setting with these levels is compared with.
+// controlOf returns the fault-free setting that the setting with these field values is compared with.
 func (d *Design) controlOf(levels []string) Setting {
 	c := Setting{Levels: slices.Clone(levels), Control: true}
 	for i := range c.Levels {
@@ -166,7 +168,7 @@ func (d *Design) controlOf(levels []string) Setting {
 	return c
 }
 
-// firstLevels returns the levels of the first setting: the first value of each factor.
+// firstLevels returns the field values of the first setting: the first value of each varied field.
 func (d *Design) firstLevels() []string {
 	if d.Sweep.Listed != nil {
 		return d.Sweep.Listed[0]
@@ -178,8 +180,8 @@ func (d *Design) firstLevels() []string {
 	return out
 }
 
-// completeLevels returns a setting's levels with a control's empty levels taken from the first setting, so that a
-// scenario can be built from them.
+// completeLevels returns a setting's field values. Those that a fault-free control leaves empty are taken from the
+// first setting, so that a scenario can be built from them.
 func (d *Design) completeLevels(s Setting) []string {
 	out := slices.Clone(s.Levels)
 	for i, first := range d.firstLevels() {
@@ -188,8 +190,9 @@ func (d *Design) completeLevels(s Setting) []string {
 	return out
 }
 
-// Next returns the missing trials of the current block, in order, or none if the sweep is complete. A block has the
-// controls and every setting that needs more trials, in seeded random order, so that drift affects all equally.
+// Next returns the missing trials of the current block, in order, or none if the sweep is complete. A block runs each
+// fault-free control and each setting that needs more trials once. Its order is random but seeded, so that drift of the
+// host affects all settings equally.
 func (d *Design) Next(done []Trial) []Trial {
 	first := max(0, d.Shard.I-1)
 	step := max(1, d.Shard.Of)
@@ -240,10 +243,10 @@ func (d *Design) missingTrials(block int, pending []Setting, before, done []Tria
 	return out
 }
 
-// A tally counts the valid and invalid trials of one setting.
+// A trialCounts counts the valid and invalid trials of one setting.
 type tally struct {
 	valid, invalid int
-	blocks         []int       // blocks that have a valid trial
+	blocks         []int       // indexes of the blocks in which the setting has a valid trial
 	tries          map[int]int // number of attempts by block
 }
 
@@ -282,7 +285,7 @@ func (d *Design) pendingSettings(before []Trial) (out []Setting) {
 	return out
 }
 
-// preciseEnough reports whether the main metric's confidence interval at a setting is as narrow as requested. A shard
+// isPreciseEnough reports whether the main metric's confidence interval at a setting is as narrow as requested. A shard
 // assumes that the other shards contribute as many trials as it does.
 func (d *Design) preciseEnough(s Setting, trials []Trial) bool {
 	if d.Within == 0 {

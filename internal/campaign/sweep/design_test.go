@@ -106,7 +106,7 @@ const varyThreeDelays = `vary:
 func TestEachBlockRunsAllSettingsInItsOwnSeededOrder(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays+"  target.nodes: [3, 5]\nrepeats: 4\n")
 	done := fakeStore{slowdown: constantSlowdown(2)}.runSweep(t, d)
-	if len(done) != 4*(3*2+2) { // 3 delays × 2 cluster sizes, and a control for each cluster size
+	if len(done) != 4*(3*2+2) { // There are 3 delays × 2 cluster sizes, and a fault-free control for each cluster size.
 		t.Fatalf("%d visits, want 32", len(done))
 	}
 	var orders []string

@@ -10,7 +10,7 @@ import (
 // failedOps returns the number of operations that failed or have an unknown outcome.
 func failedOps(o run.Ops) int64 { return o.Fail + o.Unknown }
 
-// failedPercent returns the percentage of a metric's operations that did not succeed at a setting.
+// failedPercent returns the percentage of a metric's operations that did not succeed in the valid trials of a setting.
 func failedPercent(f Metric, s Setting, trials []Trial) float64 {
 	var bad, all int64
 	for _, v := range trials {

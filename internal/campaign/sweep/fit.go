@@ -6,9 +6,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// excess returns the fraction by which v is beyond the limit; it is negative if v is short of the limit. A limit with
-// "<", as on throughput, uses the reciprocal of v, because the time per operation grows linearly with an added delay
-// and throughput does not.
+// relativeExcess returns the fraction by which v is beyond the limit; it is negative if v is short of the limit. A
+// limit with "<", as on throughput, uses the reciprocal of v, because the time per operation grows linearly with an
+// added delay and throughput does not.
 func (l Limit) excess(v float64) float64 {
 	if l.Cmp[0] == '<' {
 		return l.Value/v - 1
@@ -16,18 +16,18 @@ func (l Limit) excess(v float64) float64 {
 	return v/l.Value - 1
 }
 
-// A fittedLine is a weighted least-squares line of [Limit.excess] against the dose, fitted to all trials of some
-// points.
+// A fittedLine is a weighted least-squares line of [Limit.relativeExcess] against the swept value, fitted to all trials
+// of some points.
 type fittedLine struct {
-	x, y       float64 // weighted means of the dose and of the excess
+	x, y       float64 // weighted means of the swept values and of the relative excesses
 	slope      float64
 	weight     float64 // total weight of the trials
-	sumSquares float64 // weighted sum of squared deviations of the doses from x
+	sumSquares float64 // weighted sum of the squared deviations of the swept values from meanX
 	variance   float64 // variance of one trial around the line
 	t          float64 // Student's t quantile for confidence intervals; 0 if there are too few trials
 }
 
-// fit fits a line to the limit's excess at the points.
+// fitLine fits a line to the points' relative excess over the limit.
 func (l Limit) fit(points []Point) (f fittedLine) {
 	// Noise is proportional to the metric's value, so the weight falls with the square of that value.
 	weight := func(p Point) float64 { return float64(p.N) / square(1+l.excess(p.Mid)) }
@@ -58,11 +58,11 @@ func (l Limit) fit(points []Point) (f fittedLine) {
 
 func square(x float64) float64 { return x * x }
 
-// root returns the dose at which the line meets the limit.
+// root returns the swept value at which the line meets the limit.
 func (f fittedLine) root() float64 { return f.x - f.y/f.slope }
 
-// linearRange returns the ratio of doses, on either side of the root, within which the curve is treated as straight.
-// The ratio is smaller for a steep curve, which bends where the fault begins to affect the store.
+// linearRange returns the ratio of swept values, on either side of the root, within which the curve is treated as
+// straight. The ratio is smaller for a steep curve, which bends where the fault begins to affect the store.
 func (f fittedLine) linearRange() float64 {
 	const maxChange = 0.1 // fraction by which the metric may change within the range
 	return min(max(1+maxChange/(f.slope*f.root()), 1.05), 1.5)
@@ -76,7 +76,8 @@ func (f fittedLine) slopeUncertainty() float64 {
 	return f.t * math.Sqrt(f.variance/f.sumSquares) / math.Abs(f.slope)
 }
 
-// interval returns the range of doses at which the line's confidence band contains the limit (Fieller's method).
+// rootInterval returns the range of swept values at which the line's confidence band contains the limit (Fieller's
+// method).
 func (f fittedLine) interval() (low, high float64) {
 	g := square(f.slopeUncertainty())
 	if g >= 1 { // The slope's confidence interval includes 0.
@@ -101,7 +102,7 @@ const (
 	maxSlopeUncertainty = 0.35
 )
 
-// lineNear fits a line to points[at-1], points[at] and their neighbours. It adds the neighbours within the line's
+// fitLineNear fits a line to points[at-1], points[at] and their neighbours. It adds the neighbours within the line's
 // linear range, and further ones while noise hides the slope. A further point is used only if it narrows the
 // threshold's confidence interval, which a point beyond a bend of the curve does not.
 func (l Limit) lineNear(points []Point, at int) fittedLine {

@@ -11,7 +11,7 @@ import (
 	"brownout/scenarios"
 )
 
-// goals returns the metrics that the sweep file asks for: the main metric and those of the limits.
+// requestedMetrics returns the metrics that the sweep file asks for: the main metric and the metrics in its limits.
 func (d *Design) goals() []Metric {
 	all := []Metric{d.Metric}
 	for _, l := range d.Limits {
@@ -23,7 +23,7 @@ func (d *Design) goals() []Metric {
 // sharesCluster reports whether one run holds several trials.
 func (d *Design) sharesCluster() bool { return d.Sweep.Standing || d.Sweep.Stairs > 0 }
 
-// noteScope records what the trials of a setting can measure.
+// recordMetricScope records which operations, phases and faults a metric can refer to in the scenario of one setting.
 func (d *Design) noteScope(sc *scenarios.Scenario) {
 	scope := scenarios.MetricScope(sc)
 	if d.sharesCluster() {
@@ -34,7 +34,7 @@ func (d *Design) noteScope(sc *scenarios.Scenario) {
 	}
 }
 
-// readGoals parses the sweep file's until and limits fields into d.
+// parseGoals parses the sweep file's "until" and "limits" fields into d.
 func (d *Design) readGoals() error {
 	var ops []string
 	for _, scope := range d.scopes {
@@ -61,7 +61,8 @@ func (d *Design) readGoals() error {
 	return nil
 }
 
-// readUntil sets the main metric. The default is the median, relative to the baseline if there are faults.
+// parseUntil sets the main metric from the sweep file's "until" field. The default is the median latency, relative to
+// the baseline if there are faults.
 func (d *Design) readUntil(ops []string) error {
 	w := d.Sweep.Until
 	if w.Text == "" {
@@ -77,7 +78,7 @@ func (d *Design) readUntil(ops []string) error {
 	d.Metric = relativeTo(p.Query, p.Reference)
 	d.Within = p.Within / 100
 	if p.FromHeal() || (p.Period == metric.Phase("fixed") && !d.stored) {
-		d.controls = nil // A control has no fault to heal and no fix, so it cannot have this metric.
+		d.controls = nil // A fault-free control has no fault to heal and no fix, so it cannot have this metric.
 	}
 	return d.checkGoal(w, p.Query, func(s metric.Scope) []metric.Problem {
 		return append(p.Check(s), p.CheckRatio(p.Reference, s)...)
@@ -92,7 +93,7 @@ func (d *Design) syntaxError(w scenarios.Words, err error, example string) error
 	return d.Sweep.Mistake(w, err.Error(), hint)
 }
 
-// checkGoal refuses a query that would have a value in no trial.
+// checkMeasurable returns an error if a metric query would have a value in no trial.
 func (d *Design) checkGoal(w scenarios.Words, q metric.Query, check func(metric.Scope) []metric.Problem) error {
 	if d.stored {
 		return nil
@@ -106,8 +107,8 @@ func (d *Design) checkGoal(w scenarios.Words, q metric.Query, check func(metric.
 	return nil
 }
 
-// unmeasurable returns nil if check finds no problem in at least one setting. Otherwise it returns the problems of the
-// first setting.
+// problemsIfUnmeasurable returns nil if check finds no problem in at least one setting. Otherwise it returns the
+// problems of the first setting.
 func (d *Design) unmeasurable(check func(metric.Scope) []metric.Problem) []metric.Problem {
 	if slices.ContainsFunc(d.scopes, func(s metric.Scope) bool { return check(s) == nil }) {
 		return nil

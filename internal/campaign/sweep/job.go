@@ -28,17 +28,19 @@ type Job struct {
 
 	Busy bool // whether to keep trials despite CPU use by other processes
 
-	forMap     bool           // whether the run belongs to a stability map; see [Design.Map]
+	forMap     bool           // whether the run is part of a search for the load above which the store fails metastably
 	queries    []metric.Query // the queries whose values each trial stores
-	goals      []Metric       // the main metric and those of the limits
+	goals      []Metric       // the main metric and the metrics in the sweep's limits
 	timeSlices []timeSlice    // one for each trial if the trials share a cluster; otherwise nil
 }
 
 // A timeSlice is the period of one trial in a run that holds several trials. Times are in nanoseconds.
 type timeSlice struct {
-	start, end     int64
-	faults         []string // IDs of the trial's faults
-	baseline       [2]int64 // start and end of the reference period; if zero, it is the baselineLength before the trial
+	start, end int64
+	faults     []string // IDs of the trial's faults
+	// start and end of the trial's fault-free reference period; if zero, that period is the baselineLength before the
+	// trial
+	baseline       [2]int64
 	baselineLength int64
 }
 
@@ -49,7 +51,8 @@ const (
 	maxSharedRunLength = 10 * time.Minute
 )
 
-// Job returns a run of the first trial or, on a long-running cluster, of as many as fit.
+// Job returns the run for the first of the given trials. On a long-running cluster, the run holds as many of the trials
+// as fit.
 func (d *Design) Job(next []Trial, version string) (Job, error) {
 	j, err := d.planJob(next, version)
 	// Use the same disk in every run: kvserver's default disk depends on its settings and on the faults.
@@ -75,14 +78,14 @@ func (d *Design) planJob(next []Trial, version string) (Job, error) {
 		return Job{}, err
 	}
 	j := Job{Name: v.name(), Source: source, Trials: next[:1]}
-	runSeed := sc.Seed + uint64(v.Block) // All runs of a block share a seed, unless the seed is a factor.
+	runSeed := sc.Seed + uint64(v.Block) // All runs of a block share a seed, unless the sweep varies the seed.
 	j.Plan, err = scenarios.Resolve(sc, runSeed, version)
 	if err != nil || !v.Control {
 		return j, err
 	}
 	hasDiskFaults := j.Plan.HurtsDisks()
 	if j.Plan, err = withoutFaults(sc, runSeed, version); err == nil && hasDiskFaults {
-		// A control uses the same disk as the runs that it is compared with.
+		// A fault-free control uses the same type of disk as the runs that it is compared with.
 		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}
 	return j, err
@@ -113,7 +116,7 @@ func (v Trial) name() string {
 	return name
 }
 
-// withoutFaults plans a run that has the same phases and operations, and no fault.
+// planWithoutFaults plans a run that has the scenario's phases and operations, and no fault.
 func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.Plan, error) {
 	baseline := *sc
 	faulty := sc.Timeline.Faulty()
@@ -133,8 +136,8 @@ func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.P
 	return p, nil
 }
 
-// checkStanding returns an error if the rest field is invalid, or if the sweep asks for a long-running cluster
-// (standing: true) and its trials cannot share one.
+// checkLongRunningCluster returns an error if the sweep's "rest" field is invalid, or if the sweep asks for a
+// long-running cluster (standing: true) and its trials cannot share one.
 func (d *Design) checkStanding() error {
 	if r := d.Sweep.Rest; r != 0 && (!d.Sweep.Standing || r < minRest) {
 		return d.Sweep.TooMuch(fmt.Sprintf("rest: %s needs standing: true and must be at least %s",
@@ -186,7 +189,7 @@ func (d *Design) restAfter(kinds []string) (total, baseline time.Duration) {
 	return turns.Next(0, kinds...), turns.Stretch
 }
 
-// standingJob returns a job that runs trials in sequence on one long-running cluster. Each trial is preceded by a
+// newLongRunningJob returns a job that runs trials in sequence on one long-running cluster. Each trial is preceded by a
 // fault-free period, which is its baseline.
 func (d *Design) standingJob(next []Trial, version string) (Job, error) {
 	var j Job
@@ -230,7 +233,7 @@ func (d *Design) standingJob(next []Trial, version string) (Job, error) {
 		j.timeSlices[i].start += faultsStart
 		j.timeSlices[i].end += faultsStart
 	}
-	// If the last trial is a control, extend the run to cover it.
+	// If the last trial is a fault-free control, extend the run to cover it.
 	combined.Timeline.Recovery = max(combined.Timeline.Recovery,
 		time.Duration(j.timeSlices[len(j.timeSlices)-1].end-faultsStart)-combined.Timeline.Faulty())
 	var err error
@@ -238,7 +241,7 @@ func (d *Design) standingJob(next []Trial, version string) (Job, error) {
 	return j, err
 }
 
-// Measure returns the trials of the finished run in fsys. unjudged is why the run has no result, or nil.
+// Measure returns the trials of the finished run in fsys. runErr is why the run has no result, or nil.
 func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Duration) ([]Trial, error) {
 	out := slices.Clone(j.Trials)
 	for i := range out {
@@ -308,7 +311,7 @@ func whyInvalid(r run.Result) string {
 	return ""
 }
 
-// inconclusiveBecauseReadOnly reports whether a run is inconclusive because its clients read and never wrote. Such a
+// isInconclusiveBecauseReadOnly reports whether a run is inconclusive because its clients read and never wrote. Such a
 // run shows nothing about consistency, but its latencies are valid.
 func inconclusiveBecauseReadOnly(r run.Result) bool {
 	return r.Reason == run.NothingSeen && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
@@ -327,8 +330,8 @@ func whyUnverified(f run.Fault) string {
 // maxForeignCPU is the largest fraction of the host's CPU time that other processes may use during a valid trial.
 const maxForeignCPU = 0.3
 
-// hostBusy sets v.Foreign to the highest CPU share of other processes in the baseline and fault phases. It returns a
-// reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
+// checkHostLoad sets [Trial.Foreign] of v to the highest CPU share of other processes in the baseline and fault phases.
+// It returns a reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
 func (j Job) hostBusy(v *Trial, others turns.Others) string {
 	when := ""
 	for _, p := range v.Phases {

@@ -12,7 +12,7 @@ import (
 	"brownout/scenarios"
 )
 
-// A control must differ from the runs that it is compared with only in having no fault.
+// A fault-free control must differ from the runs that it is compared with only in having no fault.
 func TestControlUsesSameDiskAsFaultyRuns(t *testing.T) {
 	for _, tt := range []struct{ name, vary, want string }{
 		{"faults of disks", "timeline.faults[0].disk.delay.add: [1ms, 10ms]", plan.DiskSlowFS},

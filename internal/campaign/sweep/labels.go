@@ -28,8 +28,8 @@ var (
 		"disk.error.percent": "{op} error rate", "disk.hang.each": "{op} hang time",
 		"memory.pressure.limit": "memory headroom",
 	}
-	// terms expands the abbreviations and short words in paths. Words that map to "" add no information and are
-	// dropped.
+	// wordExpansions expands the abbreviations and short words in paths. Words that map to "" add no information and
+	// are dropped.
 	terms = map[string]string{
 		"net": "network", "cpu": "CPU", "cpus": "CPUs", "gc": "GC", "gogc": "GOGC", "iops": "IOPS", "rpc": "RPC",
 		"udp": "UDP", "oom": "OOM", "op": "operation", "dist": "distribution", "corr": "correlation",
@@ -57,7 +57,7 @@ func humanize(path string) string {
 	return strings.Join(out, " ")
 }
 
-// FactorName returns a readable name of a factor in lower case, such as "added fsync latency".
+// FactorName returns a readable name of a varied field in lower case, such as "added fsync latency".
 func (d *Design) FactorName(factor int) string {
 	name, id := d.fieldName(d.Sweep.Factors[factor].Path)
 	for i, f := range d.Sweep.Factors {
@@ -68,7 +68,8 @@ func (d *Design) FactorName(factor int) string {
 	return name
 }
 
-// fieldName returns a field's readable name, and what distinguishes it from another field of that name.
+// fieldName returns a field's readable name. id distinguishes the field from others with the same name, as in "fault
+// 2".
 func (d *Design) fieldName(path string) (name, id string) {
 	m := faultField.FindStringSubmatch(path)
 	if m == nil {
@@ -97,7 +98,8 @@ func (d *Design) fieldName(path string) (name, id string) {
 	return humanize(field), id
 }
 
-// operation returns the class of file operation that a fault affects in all settings, or else "disk".
+// fileOpOfFault returns the type of file operation, such as "fsync", that a fault affects in all settings. It returns
+// "disk" if there is no single type.
 func (d *Design) operation(fault int) string {
 	if op, ok := d.operations[fault]; ok && op != "all" {
 		return cmp.Or(op, "disk")
@@ -105,7 +107,7 @@ func (d *Design) operation(fault int) string {
 	return "disk"
 }
 
-// noteOperations records a setting's classes of file operation for [Design.operation].
+// recordFileOps records the type of file operation that each fault of a scenario affects, for [Design.fileOpOfFault].
 func (d *Design) noteOperations(sc *scenarios.Scenario) {
 	for i, f := range sc.Timeline.Faults {
 		op, _ := f.Params["op"].(string)
@@ -133,7 +135,8 @@ func (d *Design) Legend(s Setting) string {
 	return Capitalize(strings.Join(out, ", "))
 }
 
-// levelName returns a level without YAML's punctuation, and a whole fault without its times.
+// levelName returns the value of a varied field without YAML's punctuation. If the value is a whole fault, its times
+// are removed too.
 func levelName(level string) string {
 	if !strings.HasPrefix(level, "{") && !strings.HasPrefix(level, "[") {
 		return level
@@ -142,7 +145,7 @@ func levelName(level string) string {
 	return strings.Join(strings.Fields(plain.Replace(faultTimes.ReplaceAllString(level, ""))), " ")
 }
 
-// Categories returns the name of the x axis of a sweep without a numeric factor, and a function that returns a
+// Categories returns the name of the x axis of a sweep that varies no numeric field, and a function that returns a
 // setting's label on that axis.
 func (d *Design) Categories() (axis string, name func(Setting) string) {
 	if len(d.Sweep.Factors) != 1 {
@@ -193,7 +196,8 @@ func (f Metric) AxisUnit() string {
 
 var querySyntax = regexp.MustCompile(`^(p\d|\w+\()`)
 
-// Capitalize returns a name for the start of a label. A percentile or a query keeps its lower case.
+// Capitalize returns name with its first letter in upper case, for the start of a label. A percentile, such as p99, or
+// a metric query keeps its lower case.
 func Capitalize(name string) string {
 	if name == "" || name[0] < 'a' || name[0] > 'z' || querySyntax.MatchString(name) {
 		return name
@@ -206,7 +210,8 @@ type displayUnit struct {
 	size float64
 }
 
-// displayUnits lists, for each unit of a metric or a factor, the units of an axis in ascending order.
+// displayUnits lists, for each base unit of a metric or a varied field, the units that an axis can show, in ascending
+// order.
 var displayUnits = map[string][]displayUnit{
 	"ns":             {{"µs", 1e3}, {"ms", 1e6}, {"s", 1e9}},
 	"bytes":          {{"bytes", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}},

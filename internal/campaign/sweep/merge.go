@@ -39,7 +39,8 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 		if left := len(shardDesign.Next(shardTrials)); left > 0 {
 			notes = append(notes, fmt.Sprintf("%s is incomplete; brownout sweep resumes it", dir))
 		}
-		// Upgrade the trials run by run: older versions did not count failed operations as timeouts.
+		// Measure the latencies again, one run at a time, because older versions did not count failed operations as
+		// timeouts.
 		for rest := shardTrials; len(rest) > 0; {
 			n := 1
 			for n < len(rest) && rest[n].dir == rest[0].dir {
@@ -87,8 +88,8 @@ func RunDirs(dir string) (runs []string, err error) {
 	return runs, nil
 }
 
-// Mixed returns an error if trials from several hosts cannot be merged. how describes the hosts' baselines, and is
-// empty for a single host.
+// Mixed returns an error if trials from several hosts cannot be merged. hostSummary describes the hosts' baselines, and
+// is empty for a single host.
 func (d *Design) Mixed(trials []Trial) (how string, err error) {
 	if d.Metric.Relative && d.Metric.FromHeal() {
 		return "", fmt.Errorf("%s has no value in the baseline; remove --relative", d.Metric.Query)

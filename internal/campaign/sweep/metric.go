@@ -15,7 +15,8 @@ type Metric struct {
 	Percent  bool // whether a count of outcomes is given as a percentage of the operations
 }
 
-// relativeTo returns the metric that divides a query by its value in a phase; "" for none.
+// newRelativeMetric returns the metric that divides a query by its value in a phase. If phase is "", the metric is the
+// query itself.
 func relativeTo(q metric.Query, phase string) Metric {
 	return Metric{Query: q, Relative: phase != "", ToFault: phase == "fault"}
 }
@@ -41,7 +42,7 @@ func (f Metric) String() string {
 	return f.Query.String()
 }
 
-// Unit returns the query's unit, % for a share, or x for a ratio.
+// Unit returns the metric's unit: "x" for a ratio, "%" for a percentage, and otherwise the unit of the query.
 func (f Metric) Unit() string {
 	switch {
 	case f.Relative:
@@ -67,7 +68,7 @@ func (f Metric) Of(v Trial) (float64, bool) {
 	return value / reference, ok && known && reference > 0
 }
 
-// absolute returns the metric's value in a trial without dividing it by a reference, and whether the trial has it.
+// absoluteValue returns the metric's value in a trial without dividing it by a reference, and whether the trial has it.
 func (f Metric) absolute(v Trial) (float64, bool) {
 	m, ok := v.Values[f.Query.String()]
 	if !ok {
@@ -79,7 +80,7 @@ func (f Metric) absolute(v Trial) (float64, bool) {
 	return m.Value, m.Problem == ""
 }
 
-// arrivalCorrected is like absolute, but applies [arrivalCorrection] to the throughput of a whole phase.
+// arrivalCorrectedValue is like absoluteValue, but applies [arrivalCorrection] to the throughput of a whole phase.
 func (f Metric) arrivalCorrected(v Trial) (float64, bool) {
 	value, ok := f.absolute(v)
 	if p, whole := f.phase(v); whole && f.Name == metric.Throughput && f.Shard == "" {
@@ -100,14 +101,15 @@ func (f Metric) phase(v Trial) (run.Phase, bool) {
 	return p, ok
 }
 
-// A Limit is a condition on a metric. Its threshold is the dose at which it becomes true.
+// A Limit is a condition on a metric, such as "throughput < 90% of baseline". Its threshold is the swept value at which
+// the condition becomes true.
 type Limit struct {
 	Text   string
 	Metric Metric
 	Value  float64
 	Cmp    string
 
-	noise float64 // noise of the curve that the limit is applied to; see [estimateNoise]
+	noise float64 // standard deviation of the logarithms of the curve that the limit is applied to; see [estimateNoise]
 }
 
 func limitOf(text string, c metric.Condition) Limit {
@@ -116,4 +118,5 @@ func limitOf(text string, c metric.Condition) Limit {
 	return l
 }
 
+// isMetBy reports whether the limit's condition is true for the metric value v.
 func (l Limit) holds(v float64) bool { return metric.Holds(v, l.Cmp, l.Value) }

@@ -10,9 +10,10 @@ import (
 	"brownout/internal/run"
 )
 
-// Older versions stored no [Trial.Values]. Their metrics come from the statistics of the trial's phases.
+// Older versions of brownout stored no [Trial.Values]. The metrics of their trials come from the statistics of the
+// trial's phases.
 
-// fromPhases returns the metric's absolute value in a trial that has no stored value for it.
+// valueFromPhases returns the metric's absolute value in a trial that has no stored value for it.
 func (f Metric) fromPhases(v Trial) (float64, bool) {
 	if f.IsSeries() || f.FromHeal() || f.Percent || f.Shard != "" {
 		return 0, false // Older versions did not support these metrics.
@@ -25,7 +26,7 @@ func (f Metric) fromPhases(v Trial) (float64, bool) {
 	return value, ok && known
 }
 
-// fromPhase returns the metric's value from the statistics of one phase, and whether the value is known.
+// valueFromPhase returns the metric's value from the statistics of one phase, and whether the value is known.
 func (f Metric) fromPhase(v Trial, p run.Phase) (float64, bool) {
 	// An operation kind is missing from Ops if the store completed no operation of that kind.
 	o := p.Ops[f.opKind()]
@@ -76,8 +77,8 @@ func (v Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, b
 	return q, q.N > 0 && (charged || o.Fail <= o.OK+o.Unknown)
 }
 
-// upgrade measures the latencies of one run's trials again, if they are from a version that did not count failures as
-// timeouts.
+// remeasureOldTrials measures the latencies of one run's trials again, if they are from a version that did not count
+// failures as timeouts.
 func (d *Design) upgrade(fsys fs.FS, trials []Trial) error {
 	uncharged := func(v Trial) bool {
 		return v.Values == nil && v.Charged == nil &&

@@ -13,10 +13,10 @@ const (
 	outlierSDs   = 4 // in standard deviations of the curve's noise
 )
 
-// withoutOutliers applies a Hampel filter: kept is the curve without the trials that are far from the others at the
-// same and neighbouring doses, as after a stall of the host. suspect lists the points that had such trials. One outlier
-// would tilt a line that is fitted to few trials. A monotonic curve has no outliers, however steep it is. Metrics that
-// may be 0, such as a count of elections, are not filtered.
+// withoutOutliers applies a Hampel filter. kept is the curve without the trials that are far from the others at the
+// same and neighbouring swept values, as after a stall of the host. suspect lists the points that had such trials. One
+// outlier would tilt a line that is fitted to few trials. A monotonic curve has no outliers, however steep it is.
+// Metrics that may be 0, such as a count of elections, are not filtered.
 func withoutOutliers(f Metric, points []Point) (kept, suspect []Point) {
 	if f.MayBeZero() {
 		return points, nil
@@ -57,7 +57,7 @@ func nearbyValues(points []Point, at int) []float64 {
 }
 
 // estimateNoise estimates the standard deviation of the logarithms of a curve's values. It uses the median difference
-// between two trials of the same dose, which is robust to outliers. It returns 0 if there are too few such pairs.
+// between two trials of the same setting, which is robust to outliers. It returns 0 if there are too few such pairs.
 func estimateNoise(points []Point) float64 {
 	// Two samples of a normal distribution differ by a median of 0.954 standard deviations.
 	const minPairs, medianSDs = 5, 0.954

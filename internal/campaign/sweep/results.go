@@ -26,7 +26,7 @@ type Results struct {
 	Missing    []string   `json:"missing"`    // settings without a valid trial
 	Metric     string     `json:"figure"`
 	Unit       string     `json:"unit"`
-	Doses      string     `json:"dose,omitempty"` // path of the field on the x axis
+	Doses      string     `json:"dose,omitempty"` // path of the swept field, the numeric field on the x axis
 	DoseUnit   string     `json:"dose_unit,omitempty"`
 	Settings   []Measured `json:"settings"`
 	Zones      []Zone     `json:"zones"`
@@ -34,13 +34,13 @@ type Results struct {
 	Notes      []string   `json:"notes,omitempty"` // notes about values that are missing or known only as a bound
 }
 
-// LeftOut counts the trials that were excluded for one kind of reason.
+// LeftOut counts the trials that were excluded from the results for one kind of reason.
 type LeftOut struct {
 	Why string `json:"why"` // reason of the first such trial
 	N   int    `json:"n"`
 }
 
-// Measured is the main metric at one setting.
+// Measured is the result of the main metric at one setting.
 type Measured struct {
 	Setting string  `json:"setting"`
 	Legend  string  `json:"-"` // readable form of Setting
@@ -67,7 +67,8 @@ func (m Measured) Failures() string {
 	return quantity.Digits(m.Failed) + " % errors"
 }
 
-// A Zone is the threshold of one limit on one curve.
+// A Zone is the threshold of one limit on one curve: the swept value at which the limit's condition starts or stops
+// holding.
 type Zone struct {
 	Curve  string `json:"curve,omitempty"`
 	Legend string `json:"-"` // readable form of Curve
@@ -130,15 +131,15 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 	return r
 }
 
-// Largest ratios between the two tested doses around a threshold at which a line through them is trusted. A search
+// Largest ratios between the two tested values around a threshold at which a line through them is trusted. A search
 // allows a larger ratio, because it has tested that the curve is straight there. It ends with a ratio of at most 1.66.
 const (
 	maxFitRatioInGrid   = 1.25
 	maxFitRatioInSearch = 1.7
 )
 
-// crossing returns a limit's threshold as it is reported: the fitted dose if the tested doses on both sides are close
-// enough for a line, and otherwise only the range between them.
+// reportedThreshold returns a limit's threshold as it is reported: the fitted value if the tested values on both sides
+// are close enough for a line, and otherwise only the range between them.
 func (d *Design) crossing(l Limit, points []Point) Crossing {
 	c := Cross(l, points)
 	if !c.Found {
@@ -174,7 +175,7 @@ func (d *Design) Narrow(z Zone) string {
 	return "add search: true to narrow the range"
 }
 
-// Metrics returns the metrics to plot: the main one, those of the limits, throughput, p50 and p99.
+// Metrics returns the metrics to plot: the main metric, the metrics in the sweep's limits, throughput, p50 and p99.
 func (d *Design) Metrics() (out []Metric) {
 	all := d.goals()
 	for _, name := range []string{"throughput", "p50", "p99"} {
@@ -191,10 +192,10 @@ func (d *Design) Metrics() (out []Metric) {
 	return out
 }
 
-// FormatDose formats a value of the factor on the x axis.
+// FormatDose formats a value of the swept field, the numeric field on the x axis.
 func (d *Design) FormatDose(v float64) string { return d.scale.print(v) }
 
-// sortedByDose returns a curve's settings in ascending order of dose.
+// sortedBySweptValue returns a curve's settings in ascending order of the swept value.
 func (d *Design) sortedByDose(c Curve) []Setting {
 	out := slices.Clone(c.Doses)
 	if d.Dose >= 0 {
@@ -215,7 +216,7 @@ func withoutDigits(s string) string {
 }
 
 // WriteTables writes runs.parquet and runs.csv. They have a row for each phase of each trial, and a column for each
-// factor.
+// varied field.
 func (d *Design) WriteTables(dir string, trials []Trial) error {
 	var more []export.Column
 	var scales []*scale
@@ -223,7 +224,7 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 		name := strings.NewReplacer(".", "_", "[", "_", "]", "").Replace(d.uniqueName(i, pathWithinFault))
 		levels := f.Levels
 		if i == d.Dose {
-			levels = levels[:1] // The first level determines the unit; a search adds levels with the same unit.
+			levels = levels[:1] // The first value determines the unit. A search adds values with the same unit.
 		}
 		sc, isNumber := scaleOf(levels)
 		if !isNumber {

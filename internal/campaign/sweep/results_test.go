@@ -144,7 +144,7 @@ func TestHugeSweepErrorGivesRunCountAndDuration(t *testing.T) {
 		values = append(values, fmt.Sprint(i+1))
 	}
 	list := "[" + strings.Join(values, ", ") + "]\n"
-	// Only the first value of each factor is parsed; most of these node counts would be errors.
+	// Only the first value of each varied field is parsed. Most of these node counts would be errors.
 	_, err := loadDiskDelayDesign(t, "vary:\n  seed: "+list+"  target.nodes: "+list+"  workload.keys.count: "+list,
 		1<<62)
 	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") ||

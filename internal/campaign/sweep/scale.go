@@ -8,14 +8,14 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A scale parses and formats the levels of a numeric factor, which all have the same unit.
+// A numberFormat parses and formats the values of a varied numeric field, which all have the same unit.
 type scale struct {
 	Unit  string // ns, bytes, bits_per_s, bytes_per_s, per_s, percent; "" for a count
 	parse func(string) (float64, error)
 	print func(float64) string
 }
 
-// scales has a scale for each kind of number that a scenario can contain.
+// numberFormats has a format for each kind of number that a scenario can contain.
 var scales = []scale{
 	{"", parseNumber, func(v float64) string { return strconv.FormatInt(int64(math.Round(v)), 10) }},
 	newScale("ns", quantity.ParseDuration, quantity.Duration),
@@ -49,7 +49,8 @@ func newScale[T ~int64 | ~float64](unit string, parse func(string) (T, error), p
 	}
 }
 
-// scaleOf returns the first scale that parses all levels as positive numbers, and false if there is none.
+// findNumberFormat returns the first format that parses all the given values as positive numbers, and false if there is
+// none.
 func scaleOf(levels []string) (scale, bool) {
 	for _, sc := range scales {
 		fits := true
@@ -65,7 +66,8 @@ func scaleOf(levels []string) (scale, bool) {
 	return scale{}, false
 }
 
-// cached returns parse with a cache of its results, because a search parses the same levels again for every block.
+// cacheParser returns parse with a cache of its results, because a search parses the same values again for every block
+// of trials.
 func cached(parse func(string) (float64, error)) func(string) (float64, error) {
 	var known sync.Map
 	return func(level string) (float64, error) {
@@ -80,13 +82,13 @@ func cached(parse func(string) (float64, error)) func(string) (float64, error) {
 	}
 }
 
-// round formats v as a level, rounded to three significant digits.
+// formatRounded formats v as a field value, rounded to three significant digits.
 func (s scale) round(v float64) string {
 	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
 	return s.print(short)
 }
 
-// value reads a level that [scaleOf] has accepted.
+// parseValue parses a field value that [findNumberFormat] has accepted.
 func (s scale) value(level string) float64 {
 	v, _ := s.parse(level)
 	return v

@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// Ratios between doses that steer a search.
+// Ratios between swept values that steer the search for a threshold.
 const (
-	// If the two doses around a threshold differ by more than this ratio, a dose between them is tried.
+	// If the two tested values around a threshold differ by more than this ratio, a value between them is tried.
 	maxBracketRatio       = 2.5
-	maxBracketRatioAtJump = 1.12 // replaces maxBracketRatio where the metric jumps
+	maxBracketRatioAtJump = 1.12 // used instead of maxBracketRatio where the metric jumps
 	targetPrecision       = 1.05 // A threshold is precise enough if its confidence interval extends by this ratio on each side.
 )
 
@@ -31,7 +31,7 @@ func (d *Design) nextSearchSettings(before []Trial) (pending []Setting) {
 	return pending
 }
 
-// searchCurve returns the settings of one curve that need another trial to locate the thresholds of the limits.
+// nextCurveSettings returns the settings of one curve that need another trial to locate the thresholds of the limits.
 func (d *Design) searchCurve(c Curve, before []Trial) (pending []Setting) {
 	add := func(settings []Setting, repeats int) {
 		for _, s := range settings {
@@ -55,7 +55,7 @@ func (d *Design) searchCurve(c Curve, before []Trial) (pending []Setting) {
 }
 
 // informativeSettings returns the settings whose next trials best locate a limit's threshold, or none if it is known
-// precisely enough. The search first narrows the range until a line can be fitted through it. It then tests doses on
+// precisely enough. The search first narrows the range until a line can be fitted through it. It then tests values on
 // both sides of the point where that line meets the limit, and all of those trials improve the estimate.
 func (d *Design) informativeSettings(l Limit, c Crossing, points []Point) (out []Setting) {
 	if c.Found {
@@ -69,7 +69,7 @@ func (d *Design) informativeSettings(l Limit, c Crossing, points []Point) (out [
 			return d.flankingSettings(c, points)
 		}
 	}
-	// There is no dose to try in between, so repeat each point until it is clear on which side of the limit it lies.
+	// There is no value to try in between, so repeat each point until it is clear on which side of the limit it lies.
 	for _, p := range c.bracket {
 		if !l.sideIsCertain(p) {
 			out = append(out, p.Setting)
@@ -78,9 +78,9 @@ func (d *Design) informativeSettings(l Limit, c Crossing, points []Point) (out [
 	return out
 }
 
-// nextDose returns a dose to try between the two that bracket a crossing. It aims at the point where a line meets the
-// limit, but stays so close to the middle that each step removes at least a third of the logarithmic range, whatever
-// the curve's shape.
+// nextValueToTry returns a swept value between the two tested values that enclose a threshold. It aims at the point
+// where a line meets the limit, but stays so close to the middle that each step removes at least a third of the
+// logarithmic range, whatever the curve's shape.
 func (l Limit) nextDose(c Crossing) float64 {
 	a, b := c.bracket[0].Dose, c.bracket[1].Dose
 	if l.Metric.MayBeZero() || c.UpTo || b/a <= maxBracketRatio {
@@ -90,11 +90,11 @@ func (l Limit) nextDose(c Crossing) float64 {
 	return min(max(l.fit(c.bracket).root(), a*third), b/third)
 }
 
-// flankingSettings returns a setting on each side of a crossing, or none if the crossing is precise enough or has used
-// up its trials.
+// settingsAroundThreshold returns a setting on each side of a threshold, or none if the threshold is precise enough or
+// has used up its trials.
 func (d *Design) flankingSettings(c Crossing, points []Point) (out []Setting) {
 	flank := math.Sqrt(c.linearRange)
-	reuseRatio := math.Sqrt(flank) // A tested dose within this ratio of a wanted dose is used in its place.
+	reuseRatio := math.Sqrt(flank) // An already tested value within this ratio of a wanted value is used in its place.
 	spent := 0
 	for _, p := range points {
 		if maxRatio(p.Dose, c.Dose) <= square(c.linearRange) {
@@ -120,8 +120,8 @@ func (d *Design) flankingSettings(c Crossing, points []Point) (out []Setting) {
 // maxRatio returns the ratio of the larger of two positive numbers to the smaller.
 func maxRatio(a, b float64) float64 { return max(a/b, b/a) }
 
-// withDose returns a setting with the levels of like and the dose want, rounded to three digits. It also returns the
-// rounded dose.
+// withSweptValue returns a copy of base whose swept value is want, rounded to three digits. It also returns the rounded
+// value.
 func (d *Design) withDose(like Setting, want float64) (s Setting, dose float64) {
 	s.Levels = slices.Clone(like.Levels)
 	s.Levels[d.Dose] = d.scale.round(want)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// slowdowns are typical response curves of stores. Each maps a dose in milliseconds to the factor by which writes slow
-// down.
+// slowdowns are typical response curves of stores. Each maps an added delay in milliseconds to the factor by which
+// writes slow down.
 var slowdowns = map[string]func(ms float64) float64{
 	"from the first on": func(ms float64) float64 { return 1 + ms/8 },
 	"a threshold":       func(ms float64) float64 { return 1 + math.Max(0, ms-6)/10 },
@@ -19,7 +19,7 @@ var slowdowns = map[string]func(ms float64) float64{
 
 const throughputLimits = "limits: [throughput(put) < 90% of baseline, throughput(put) < 50% of baseline]\n"
 
-// withCurve returns a copy of the fake store whose slowdown is the given function of the dose in milliseconds.
+// withCurve returns a copy of the fake store whose slowdown is the given function of the added delay in milliseconds.
 func (w fakeStore) withCurve(slowdown func(ms float64) float64, d *Design) fakeStore {
 	w.slowdown = func(levels []string, _ int) float64 { return slowdown(d.scale.value(levels[0]) / 1e6) }
 	return w
@@ -38,8 +38,8 @@ func findCrossings(
 	return found, len(done)
 }
 
-// TestSearchFindsTheThresholds checks, with many seeds, that a search finds the doses at which throughput falls by 10 %
-// and by 50 %. It may use an eighth of the runs that an equally precise grid needs.
+// This test checks, with many seeds, that a search finds the added delays at which throughput falls by 10 % and by 50
+// %. The search may use an eighth of the runs that an equally precise grid needs.
 func TestSearchFindsTheThresholds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -98,8 +98,7 @@ func TestSearchContinuesWhenADoseIsAlwaysInconclusive(t *testing.T) {
 	}
 }
 
-// In TestSearchRepeatsLowestDoseNearTheLimit, the metric at the lowest dose is so close to the limit that a few noisy
-// trials can fall on the wrong side.
+// The metric at the lowest delay is so close to the limit that a few noisy trials can fall on the wrong side.
 func TestSearchRepeatsLowestDoseNearTheLimit(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nrepeats: 2 to 8\nlimits: [throughput(put) < 90% of baseline]\n")
 	done := fakeStore{noise: 0.05, seed: 1}.withCurve(func(ms float64) float64 { return 1.11 + ms/1000 }, d).runSweep(t,
@@ -150,8 +149,8 @@ func TestProgressLineShowsLimitMetricOnce(t *testing.T) {
 	}
 }
 
-// A store keeps up with an open-loop load up to some dose. The flat part of the curve below that dose must not lower
-// the estimated threshold.
+// A store keeps up with an open-loop load up to some added delay. The flat part of the curve below that delay must not
+// lower the estimated threshold.
 func TestLineFitExcludesFlatPartOfCurve(t *testing.T) {
 	l := mustDesign(t, varyThreeDelays+throughputLimits).Limits[0]
 	var points []Point
@@ -164,7 +163,7 @@ func TestLineFitExcludesFlatPartOfCurve(t *testing.T) {
 }
 
 // TestConfidenceIntervalIncludesNoiseOfRepeatedTrials uses four single trials that lie on a line by chance. The
-// interval must still reflect the noise of the repeated trials at another dose.
+// interval must still reflect the noise of the repeated trials at another swept value.
 func TestConfidenceIntervalIncludesNoiseOfRepeatedTrials(t *testing.T) {
 	l := mustDesign(t, varyThreeDelays+"limits: [throughput < 90% of baseline]\n").Limits[0]
 	curve := func(repeated ...float64) (out []Point) {

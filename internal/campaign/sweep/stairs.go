@@ -9,10 +9,10 @@ import (
 	"brownout/scenarios"
 )
 
-// A sweep with stairs steps through its loads in one run, first up and then down. If a store responds more slowly on
-// the way down than on the way up, it does not recover by itself when the load drops.
+// A sweep with the "stairs" field is a load ramp: it steps through its loads in one run, first up and then down. If a
+// store responds more slowly on the way down than on the way up, it does not recover by itself when the load drops.
 
-// loadPath is the field that stairs vary.
+// loadPath is the scenario field that holds the offered load.
 const loadPath = "workload.load.rate"
 
 // Directions of a load ramp, the values of [Setting.Way].
@@ -25,8 +25,8 @@ const (
 // behind those of the previous step.
 const stepSettleTime = time.Second
 
-// prepareStairs returns an error if the sweep's other fields conflict with stairs. Otherwise it replaces each setting
-// with one for each direction of the ramp; the highest load is tested only once.
+// prepareLoadRamp returns an error if the sweep's other fields conflict with "stairs". Otherwise it replaces each
+// setting with one for each direction of the ramp; the highest load is tested only once.
 func (d *Design) prepareStairs() error {
 	s := d.Sweep
 	if s.Stairs == 0 {
@@ -54,7 +54,7 @@ func (d *Design) prepareStairs() error {
 	return nil
 }
 
-// maxDose returns the highest dose that the sweep file lists.
+// maxSweptValue returns the highest value that the sweep file lists for the swept field.
 func (d *Design) maxDose() (highest float64) {
 	for _, l := range d.Sweep.Factors[d.Dose].Levels {
 		highest = max(highest, d.scale.value(l))
@@ -62,8 +62,8 @@ func (d *Design) maxDose() (highest float64) {
 	return highest
 }
 
-// stairsJob returns a job that steps through all loads in one run. It measures those trials in next that differ from
-// the first only in load and direction.
+// newLoadRampJob returns a job that steps through all loads in one run. It measures those trials in next that differ
+// from the first only in load and direction.
 func (d *Design) stairsJob(next []Trial, version string) (Job, error) {
 	top := slices.Clone(next[0].Levels)
 	levels := slices.Clone(d.Sweep.Factors[d.Dose].Levels)

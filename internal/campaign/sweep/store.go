@@ -27,10 +27,11 @@ const (
 	TrialsFile = "visits.json"
 )
 
-// Schema is the version of sweep.json and of visits.json.
+// Schema is the format version of sweep.json and of visits.json.
 const Schema = "brownout.sweep/1"
 
-// A Shard of a sweep has whole blocks (in a search, whole curves), since only trials on one host are comparable.
+// A Shard is the part of a sweep that one host runs. It consists of whole blocks of trials (in a search, whole curves),
+// since only trials on one host are comparable.
 type Shard = shard.Shard
 
 // A State identifies the sweep that a directory belongs to.
@@ -43,7 +44,7 @@ type State struct {
 	Shard   Shard    `json:"shard,omitzero"`
 }
 
-// A Store is a sweep's directory.
+// A Store is a sweep's directory, locked for use by this process.
 type Store struct {
 	Dir   string
 	State State
@@ -96,7 +97,8 @@ func readState(dir string) (s State, err error) {
 	return s, err
 }
 
-// Trials returns all stored trials. It skips runs that were killed before they stored theirs.
+// Trials returns all trials stored in a sweep's directory. It skips runs that were killed before they stored their
+// trials.
 func Trials(dir string) (all []Trial, err error) {
 	entries, err := fs.ReadDir(run.FS(dir), RunsDir)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"brownout/scenarios"
 )
 
-// TestSweepResumesAfterKillToTheSameTable kills a sweep at ten random moments and restarts it each time.
+// This test kills a sweep at ten random moments and restarts it each time.
 func TestSweepResumesAfterKillToTheSameTable(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")

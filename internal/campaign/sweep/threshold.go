@@ -5,31 +5,36 @@ import (
 	"slices"
 )
 
-// A Crossing is a threshold: the dose at which a limit starts or stops holding.
+// A Crossing is a threshold: the swept value at which a limit's condition starts or stops holding.
 type Crossing struct {
-	Limit  string    `json:"limit"`
-	Found  bool      `json:"found"`
-	Always bool      `json:"always,omitempty"` // whether the limit holds even at the lowest dose
-	UpTo   bool      `json:"up_to,omitempty"`  // whether the limit holds below the dose, as for a quota
-	Dose   float64   `json:"dose,omitempty"`
-	Low    float64   `json:"dose_low,omitempty"`
-	High   float64   `json:"dose_high,omitempty"`
-	Sure   bool      `json:"sure,omitempty"`       // whether the confidence interval lies within the tested doses
-	Back   []float64 `json:"turns_back,omitempty"` // doses beyond the threshold at which the limit does not hold
-	Runs   int       `json:"runs"`                 // number of trials on the curve
+	Limit  string `json:"limit"`
+	Found  bool   `json:"found"`
+	Always bool   `json:"always,omitempty"` // whether the condition holds even at the lowest swept value
+	// whether the condition holds below the threshold instead of above it, as for a quota
+	UpTo bool `json:"up_to,omitempty"`
+	// Dose is the estimated threshold, and Low and High are the ends of its confidence interval.
+	Dose float64 `json:"dose,omitempty"`
+	Low  float64 `json:"dose_low,omitempty"`
+	High float64 `json:"dose_high,omitempty"`
+	// whether the confidence interval lies within the range of the tested values
+	Sure bool `json:"sure,omitempty"`
+	// swept values beyond the threshold at which the condition does not hold
+	Back []float64 `json:"turns_back,omitempty"`
+	Runs int       `json:"runs"` // number of trials on the curve
 
 	Outliers int `json:"outliers,omitempty"` // number of those trials excluded as outliers
 
-	// Between is set if only a range is known: Low and High are adjacent tested values and Dose is a guess.
+	// Between is set if only a range is known. Low and High are then adjacent tested values, and Dose is a guess.
 	Between bool `json:"between,omitempty"`
 
-	suspect     []Point // points that had outliers
-	bracket     []Point // the points on both sides of the threshold, or the nearest end point if none was found
-	jumps       bool    // whether the metric jumps between the bracket's points, so that no line can be fitted
+	suspect []Point // points that had outliers
+	bracket []Point // the points on both sides of the threshold, or the nearest end point if none was found
+	// whether the metric jumps between the two points around the threshold, so that no line can be fitted
+	jumps       bool
 	linearRange float64 // see [fittedLine.linearRange]; set only if a line was fitted
 }
 
-// Cross finds where a curve crosses a limit. points must be ordered by dose.
+// Cross finds the threshold at which a curve crosses a limit. points must be in ascending order of the swept value.
 func Cross(l Limit, points []Point) Crossing {
 	kept, suspect := withoutOutliers(l.Metric, points)
 	if !l.Metric.MayBeZero() {
@@ -42,13 +47,13 @@ func Cross(l Limit, points []Point) Crossing {
 	return c
 }
 
-// cross finds the threshold on a curve without outliers, whether the limit holds above or below it.
+// findThreshold finds the threshold on a curve without outliers, whether the limit's condition holds above or below it.
 func (l Limit) cross(points []Point) Crossing {
 	c := l.crossRising(points)
 	if !c.Always || l.holds(points[len(points)-1].Mid) {
 		return c
 	}
-	// The limit holds at low doses only, as for a quota. Search again on the reciprocals of the doses.
+	// The condition holds at low values only, as for a quota. Search again on the reciprocals of the swept values.
 	m := l.crossRising(mirrored(points))
 	if !m.Found {
 		return c
@@ -63,7 +68,7 @@ func (l Limit) cross(points []Point) Crossing {
 	return m
 }
 
-// mirrored returns the points in reverse order, with each dose replaced by its reciprocal.
+// withReciprocalValues returns the points in reverse order, with each swept value replaced by its reciprocal.
 func mirrored(points []Point) (out []Point) {
 	for _, p := range slices.Backward(points) {
 		p.Dose = 1 / p.Dose
@@ -72,7 +77,7 @@ func mirrored(points []Point) (out []Point) {
 	return out
 }
 
-// crossRising finds the dose above which the limit holds.
+// findRisingThreshold finds the swept value above which the limit's condition holds.
 func (l Limit) crossRising(points []Point) Crossing {
 	c := Crossing{Limit: l.Text}
 	at := l.splitIndex(points)
@@ -110,8 +115,8 @@ func (l Limit) crossRising(points []Point) Crossing {
 	return c
 }
 
-// doseBounds returns the nearest doses below and above a crossing at which the metric is on the expected side of the
-// limit by at least three standard errors. They are 0 and infinity if there is no such dose.
+// thresholdBounds returns the nearest swept values below and above a threshold at which the metric is on the expected
+// side of the limit by at least three standard errors. They are 0 and infinity if there is no such value.
 func (l Limit) doseBounds(points []Point, at int) (below, above float64) {
 	above = math.Inf(1)
 	for i, p := range points {
@@ -129,7 +134,7 @@ func (l Limit) doseBounds(points []Point, at int) (below, above float64) {
 }
 
 // minIntervalRatio is the smallest ratio between a threshold and each end of its confidence interval. It allows for
-// curvature, which a line through two doses cannot show.
+// curvature, which a line through two points cannot show.
 const minIntervalRatio = 1.025
 
 // splitIndex returns the index of the first point above the threshold, or len(points) if the limit holds nowhere. Near
@@ -145,7 +150,8 @@ func (l Limit) splitIndex(points []Point) (at int) {
 		return first
 	}
 	at = first
-	// wrong is the weighted excess on the wrong side of the split, relative to a split at first.
+	// wrong is the weighted excess over the limit of the points on the wrong side of the split, relative to a split at
+	// the index first.
 	wrong := 0.0
 	minWrong := 0.0
 	for i := first; i < end; i++ {
@@ -163,11 +169,11 @@ func (l Limit) splitIndex(points []Point) (at int) {
 	return at
 }
 
-// sideIsCertain reports whether the limit lies outside a point's confidence interval.
+// isOutsideInterval reports whether the limit lies outside a point's confidence interval.
 func (l Limit) sideIsCertain(p Point) bool { return p.N > 1 && l.holds(p.Low) == l.holds(p.High) }
 
-// clearlyHolds reports whether the limit holds at a point and noise cannot be the reason. A counted event, such as an
-// election, is never treated as noise.
+// isClearlyMetAt reports whether the limit's condition holds at a point and noise cannot be the reason. A counted
+// event, such as an election, is never treated as noise.
 func (l Limit) clearlyHolds(p Point) bool {
 	return l.holds(p.Mid) &&
 		(l.sideIsCertain(p) || l.Metric.countsEvents() || maxRatio(p.Mid, l.Value) > maxSmoothRatio)
@@ -176,7 +182,8 @@ func (l Limit) clearlyHolds(p Point) bool {
 // maxSmoothRatio is the largest ratio between the values of two points through which a line is fitted.
 const maxSmoothRatio = 2
 
-// jumps reports whether no line can be fitted between two values, because they differ too much or the metric may be 0.
+// isJump reports whether no line can be fitted between two values of the metric, because they differ too much or the
+// metric may be 0.
 func (l Limit) jumps(a, b float64) bool {
 	return l.Metric.MayBeZero() || maxRatio(a, b) > maxSmoothRatio
 }

@@ -12,29 +12,31 @@ import (
 // A Trial is one measurement of one setting: a run, or part of a run on a long-running cluster.
 type Trial struct {
 	Setting
-	Block int    `json:"block"`          // block index, from 0
+	// index, from 0, of the block: the round of the sweep in which each setting runs once
+	Block int    `json:"block"`
 	Try   int    `json:"try"`            // attempt at this setting in this block, from 1
 	Run   string `json:"run,omitempty"`  // name of the run's directory
-	Host  string `json:"host,omitempty"` // unique id of the machine
+	Host  string `json:"host,omitempty"` // identifier of the host that ran the trial
 
 	Excluded string      `json:"unfit,omitempty"` // why the trial is invalid; empty if it is valid
 	Verdict  run.Verdict `json:"verdict"`
 	Phases   []run.Phase `json:"phases"`
-	// highest CPU share of other processes on the host in the baseline or fault phase, 0 to 1
+	// Foreign is the highest share of the host's CPU time that other processes used in the baseline or fault phase,
+	// from 0 to 1.
 	Foreign       float64 `json:"foreign_cpu"`
 	LeaderChanges int     `json:"leader_changes"`
-	Took          int64   `json:"took_ns"` // duration, including setup and judging
+	Took          int64   `json:"took_ns"` // duration in nanoseconds, including setup and judging
 
 	Recovery run.RecoveryClass `json:"recovery,omitempty"`
 
-	// planned operations per second by kind; see [offeredRates]
+	// Offered holds the planned operations per second, by operation kind; see [offeredRates].
 	Offered map[string]float64 `json:"offered_per_s,omitempty"`
 
 	// Values holds the measurements by query, such as "p95(put) in baseline".
 	Values map[string]metric.Measurement `json:"values,omitempty"`
 
-	// Only trials stored by older versions have Charged and Latencies. Charged holds statistics, by phase and operation
-	// kind, that count failures as timeouts. Latencies holds the latency metrics that Phases lacks.
+	// Only trials stored by older versions have [Trial.Charged] and Latencies. The former holds statistics, by phase
+	// and operation kind, that count failures as timeouts. Latencies holds the latency metrics that Phases lacks.
 	Charged   map[string]map[string]run.Ops `json:"failures_as_timeouts,omitempty"`
 	Latencies map[string]float64            `json:"latencies_ns,omitempty"`
 
@@ -52,8 +54,8 @@ func (v Trial) phase(name string) (run.Phase, bool) {
 	return v.Phases[i], true
 }
 
-// suspects returns those suspects of a run with several trials that belong to this trial, because more than half of
-// their duration lies in its fault phase.
+// ownSuspects filters the suspected causes that the diagnosis found in a run with several trials. It returns those that
+// belong to this trial, because more than half of their duration lies in its fault phase.
 func (v Trial) suspects(all []run.Suspect) (own []run.Suspect) {
 	p, _ := v.phase("fault")
 	for _, s := range all {

@@ -35,7 +35,7 @@ func (f Metric) errorsQuery() metric.Query {
 	return q
 }
 
-// measure sets v.Values. src must contain only the trial's own faults.
+// measure evaluates the queries and stores the results in v.Values. src must contain only the trial's own faults.
 func (v *Trial) measure(src metric.Source, queries []metric.Query) {
 	src.Phases = v.Phases
 	v.Values = map[string]metric.Measurement{}
@@ -89,7 +89,8 @@ func (t timeSlice) withOwnFaults(src metric.Source) metric.Source {
 	return src
 }
 
-// notes returns notes on the valid trials in which the main metric or a limit's metric has no value, or only bounds.
+// incompleteValueNotes returns notes on the valid trials in which the main metric or a limit's metric has no value, or
+// only bounds.
 func (d *Design) notes(trials []Trial) (notes []string) {
 	trials = slices.DeleteFunc(slices.Clone(trials), func(v Trial) bool {
 		return v.Excluded != "" || v.Control || v.Values == nil
