@@ -47,20 +47,20 @@ func TestSilentWatchIsAViolationUnlessAFaultExplainsIt(t *testing.T) {
 		verdict      checker.Verdict
 		why          string
 	}{
-		{"lag", marked + "poll; later poll k1:v2@2 k9:v9@3", faultFreeOptions, checker.OK, "5 events"},
+		{"watch is slow but catches up", marked + "poll; later poll k1:v2@2 k9:v9@3", faultFreeOptions, checker.OK, "5 events"},
 		{"silent", replaced, faultFreeOptions, checker.Illegal, "stopped at revision 1 and was silent for 46s"},
-		{"heartbeats only", marked + "later poll progress:1", faultFreeOptions, checker.Illegal, "stalled watch"},
-		{"cut", replaced, cut("n1", 3500, 5000), checker.OK, "silent for 46s"},
-		{"cut of another node", replaced, cut("n2", 3500, 5000), checker.Illegal, "stalled watch"},
-		{"cut that it survived", replaced, cut("n1", 1200, 1800), checker.Illegal, "stalled watch"},
-		{"cut after the stall", replaced, cut("n1", 10000, 11000), checker.Illegal, "stalled watch"},
-		{"cut and wedged", marked + "later poll; watch 2; poll", cut("n1", 3500, 5000), checker.Illegal, "stalled"},
-		{"unknown faults", replaced, Options{}, checker.Unknown, "silent"},
-		{"short wait", marked + "poll", faultFreeOptions, checker.Unknown, "stopped at revision 1"},
+		{"watch gets only progress notifications", marked + "later poll progress:1", faultFreeOptions, checker.Illegal, "stalled watch"},
+		{"connection fault explains the silence", replaced, cut("n1", 3500, 5000), checker.OK, "silent for 46s"},
+		{"connection fault is on another node", replaced, cut("n2", 3500, 5000), checker.Illegal, "stalled watch"},
+		{"watch delivered events after the connection fault", replaced, cut("n1", 1200, 1800), checker.Illegal, "stalled watch"},
+		{"connection fault starts after the stall", replaced, cut("n1", 10000, 11000), checker.Illegal, "stalled watch"},
+		{"new watch after a connection fault is also silent", marked + "later poll; watch 2; poll", cut("n1", 3500, 5000), checker.Illegal, "stalled"},
+		{"faults were not recorded", replaced, Options{}, checker.Unknown, "silent"},
+		{"watcher waited too briefly to prove a stall", marked + "poll", faultFreeOptions, checker.Unknown, "stopped at revision 1"},
 		{"polls fail", marked + "poll =!; later watch 2; poll =!", faultFreeOptions, checker.Illegal, "stalled watch"},
 		{"watches are refused", marked + "poll =!; later watch 2 =!", faultFreeOptions, checker.Unknown, "no progress"},
 		{"no marker", load + "poll k1:v2@2", faultFreeOptions, checker.OK, "no marker"},
-		{"no marker, replaced", load + "watch 2; poll k1:v2@2", faultFreeOptions, checker.Unknown, "silent"},
+		{"silent watch is replaced and there is no write after the workload", load + "watch 2; poll k1:v2@2", faultFreeOptions, checker.Unknown, "silent"},
 	} {
 		report, _ := checkWatches(t, New(tt.opt), parseTimedScript(tt.script))
 		if f := report[1]; f.Verdict != tt.verdict || !strings.Contains(f.Why, tt.why) {
