@@ -22,7 +22,7 @@ func offeredRates(l plan.Load) map[string]float64 {
 
 // maxArrivalStdDevs is the largest difference between actual and planned arrivals, in standard deviations, that counts
 // as random variation.
-const maxArrivalSDs = 4
+const maxArrivalStdDevs = 4
 
 // arrivalCorrection returns the factor that removes the random variation of Poisson arrivals from a phase's throughput.
 // If 100 operations are planned, the arrivals vary by about 10 %, which would hide a 10 % loss of throughput.
@@ -32,7 +32,7 @@ func arrivalCorrection(p run.Phase, kind string, rate float64) float64 {
 	seconds := float64(p.End-p.Start) / 1e9
 	planned := rate * seconds
 	due := float64(o.All())
-	if due == 0 || math.Abs(due-planned) > maxArrivalSDs*math.Sqrt(planned) {
+	if due == 0 || math.Abs(due-planned) > maxArrivalStdDevs*math.Sqrt(planned) {
 		return 1
 	}
 	served := min(max((o.Rate*seconds+float64(o.Aborts))/due, 0.5), 1)

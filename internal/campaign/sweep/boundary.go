@@ -17,20 +17,20 @@ const targetLoadRatio = 1.08
 
 // requestsStabilityMap reports whether an entry of the sweep's limits asks for the load at which the store stops
 // recovering and fails metastably.
-func asksForMap(limit string) bool {
+func requestsStabilityMap(limit string) bool {
 	return slices.Contains([]string{"recovers", "metastable", "recovery is metastable"},
 		strings.ToLower(strings.Join(strings.Fields(limit), " ")))
 }
 
 // prepareStabilityMap makes the load the x axis of a sweep that searches for the highest load at which the store
 // recovers. It returns an error if the sweep does not allow that.
-func (d *Design) planMap(limit scenarios.Words) error {
+func (d *Design) prepareStabilityMap(limit scenarios.Words) error {
 	s := d.Sweep
 	i := slices.IndexFunc(s.Factors, func(f scenarios.Factor) bool { return f.Path == loadPath })
 	if i < 0 {
 		return s.Mistake(limit, "the highest safe load needs a range of loads", "vary "+loadPath+": [100/s, 2000/s]")
 	}
-	sc, ok := scaleOf(s.Factors[i].Levels)
+	sc, ok := findNumberFormat(s.Factors[i].Levels)
 	if !ok {
 		return s.Mistake(limit, "the values of "+loadPath+" have different units", "write each like 500/s")
 	}
@@ -48,14 +48,14 @@ func (d *Design) planMap(limit scenarios.Words) error {
 	}
 	d.Map = true
 	d.Dose = i
-	d.scale = sc
+	d.sweptFormat = sc
 	return nil
 }
 
 // whyRecoveryUnclassified returns why a run's recovery class, such as "recovered" or "metastable", cannot be used in a
 // stability map, or "" if it can. A collapsed store often makes the run as a whole inconclusive, but its recovery class
 // is still valid.
-func whyUnclassified(r run.Result) string {
+func whyRecoveryUnclassified(r run.Result) string {
 	switch {
 	case r.Interrupted:
 		return "interrupted"
@@ -107,7 +107,7 @@ type Boundary struct {
 	Mixed  int               `json:"contradicting_runs"` // number of trials whose result contradicts the boundary
 	Cells  []Cell            `json:"cells"`              // the tested loads and their results, in ascending order
 
-	split int // index in Cells of the lowest unsafe load
+	firstUnsafeIndex int // index in Cells of the lowest unsafe load
 }
 
 // A Map is a stability map: the highest load at which the store recovers, for each triggering fault of a sweep. Loads
@@ -119,10 +119,10 @@ type Map struct {
 
 // findBoundary splits a curve's loads into safe and unsafe so that the fewest trials are on the wrong side. If several
 // splits are equally good, it chooses the one at the lowest load.
-func (d *Design) boundary(c Curve, trials []Trial) Boundary {
+func (d *Design) findBoundary(c Curve, trials []Trial) Boundary {
 	b := Boundary{Curve: d.Label(c.Setting), Legend: d.Legend(c.Setting), Cells: []Cell{}}
-	for _, s := range d.sortedByDose(c) {
-		cell := Cell{Setting: s, Load: d.scale.value(s.Levels[d.Dose]), Classes: map[run.RecoveryClass]int{}}
+	for _, s := range d.sortedBySweptValue(c) {
+		cell := Cell{Setting: s, Load: d.sweptFormat.parseValue(s.Levels[d.Dose]), Classes: map[run.RecoveryClass]int{}}
 		for _, v := range trials {
 			if v.Excluded != "" || !v.equal(s) {
 				continue
@@ -145,14 +145,14 @@ func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 		wrong += cell.unsafe - cell.safe
 		if wrong < b.Mixed {
 			b.Mixed = wrong
-			b.split = i + 1
+			b.firstUnsafeIndex = i + 1
 		}
 	}
-	if b.split > 0 {
-		b.Safe = b.Cells[b.split-1].Load
+	if b.firstUnsafeIndex > 0 {
+		b.Safe = b.Cells[b.firstUnsafeIndex-1].Load
 	}
-	if b.split < len(b.Cells) {
-		cell := b.Cells[b.split]
+	if b.firstUnsafeIndex < len(b.Cells) {
+		cell := b.Cells[b.firstUnsafeIndex]
 		b.Unsafe = cell.Load
 		b.Beyond = slices.MaxFunc([]run.RecoveryClass{run.Metastable, run.Stuck, run.Overloaded, run.Unavailable},
 			func(x, y run.RecoveryClass) int { return cmp.Compare(cell.Classes[x], cell.Classes[y]) })
@@ -167,7 +167,7 @@ func (d *Design) stabilityMap(trials []Trial) *Map {
 	}
 	m := &Map{Safe: math.Inf(1)}
 	for _, c := range d.Curves(trials) {
-		b := d.boundary(c, trials)
+		b := d.findBoundary(c, trials)
 		m.Boundaries = append(m.Boundaries, b)
 		m.Safe = min(m.Safe, b.Safe)
 	}
@@ -177,31 +177,31 @@ func (d *Design) stabilityMap(trials []Trial) *Map {
 // nextBoundarySettings returns the settings to run next in the search for a curve's highest safe load: the listed loads
 // once, then a bisection, and then repeats on both sides of the boundary. A repeat that contradicts the first trial
 // moves the boundary, and the bisection resumes.
-func (d *Design) searchBoundary(c Curve, before []Trial) []Setting {
+func (d *Design) nextBoundarySettings(c Curve, before []Trial) []Setting {
 	needingTrials := func(trials int, settings ...Setting) []Setting {
 		return slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool {
-			t := tallyOf(s, before)
+			t := countTrialsOf(s, before)
 			return t.valid >= trials || t.invalid > d.Sweep.Retries
 		})
 	}
 	if pending := needingTrials(1, c.Doses...); len(pending) > 0 {
 		return pending
 	}
-	b := d.boundary(c, before)
+	b := d.findBoundary(c, before)
 	if b.Runs >= 3*d.Sweep.Repeats.Most+len(d.Sweep.Factors[d.Dose].Levels)+maxBisections {
 		return nil // Give up: the outcome is random over a wide range of loads near the boundary.
 	}
 	if b.Safe > 0 && b.Unsafe > targetLoadRatio*b.Safe {
 		// The midpoint may have no valid trial, so also try the thirds.
 		for _, part := range []float64{1.0 / 2, 1.0 / 3, 2.0 / 3} {
-			s, load := d.withDose(b.Cells[0].Setting, b.Safe*math.Pow(b.Unsafe/b.Safe, part))
+			s, load := d.withSweptValue(b.Cells[0].Setting, b.Safe*math.Pow(b.Unsafe/b.Safe, part))
 			if pending := needingTrials(1, s); len(pending) > 0 && b.Safe < load && load < b.Unsafe {
 				return pending
 			}
 		}
 	}
 	var sides []Setting
-	for _, cell := range b.Cells[max(b.split-1, 0):min(b.split+1, len(b.Cells))] {
+	for _, cell := range b.Cells[max(b.firstUnsafeIndex-1, 0):min(b.firstUnsafeIndex+1, len(b.Cells))] {
 		sides = append(sides, cell.Setting)
 	}
 	return needingTrials(d.Sweep.Repeats.Least, sides...)

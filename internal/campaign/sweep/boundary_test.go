@@ -9,7 +9,7 @@ import (
 	"brownout/internal/seed"
 )
 
-const loadsAndTriggers = `vary:
+const varyLoadAndDelay = `vary:
   timeline.faults[0].disk.delay.add: [100ms, 1s]
   workload.load.rate: [50/s, 1600/s]
 limits: [recovers]
@@ -25,7 +25,7 @@ func simulateMapSweep(
 	for next := d.Next(nil); len(next) > 0; next = d.Next(done) {
 		for _, v := range next {
 			v.Recovery = run.Recovered
-			if d.scale.value(v.Levels[1]) > criticalLoads[v.Levels[0]]*math.Exp(noise*seed.Stream(noiseSeed,
+			if d.sweptFormat.parseValue(v.Levels[1]) > criticalLoads[v.Levels[0]]*math.Exp(noise*seed.Stream(noiseSeed,
 				v.name()).NormFloat64()) {
 				v.Recovery = run.Metastable
 			}
@@ -39,7 +39,7 @@ func simulateMapSweep(
 }
 
 func TestSearchFindsTheHighestSafeLoad(t *testing.T) {
-	d := mustDesign(t, loadsAndTriggers)
+	d := mustDesign(t, varyLoadAndDelay)
 	edges := map[string]float64{"100ms": 700, "1s": 260}
 	const seeds = 20
 	near, runs := 0, 0
@@ -56,8 +56,8 @@ func TestSearchFindsTheHighestSafeLoad(t *testing.T) {
 	}
 }
 
-func TestMapReportsBoundaryOutsideTestedLoads(t *testing.T) {
-	d := mustDesign(t, loadsAndTriggers)
+func TestStabilityMapReportsWhenHighestSafeLoadIsOutsideTestedRange(t *testing.T) {
+	d := mustDesign(t, varyLoadAndDelay)
 	for _, tt := range []struct {
 		edge float64
 		want string
@@ -69,7 +69,7 @@ func TestMapReportsBoundaryOutsideTestedLoads(t *testing.T) {
 	}
 }
 
-func TestMapRequiresLoadFactor(t *testing.T) {
+func TestStabilityMapRequiresTheLoadToBeVaried(t *testing.T) {
 	if _, err := loadDesign(t, varyThreeDelays+"limits: [recovers]\n", Shard{}); err == nil ||
 		!strings.Contains(err.Error(), loadPath) {
 		t.Errorf("error %v, want one that names %s", err, loadPath)

@@ -16,8 +16,8 @@ type Point struct {
 	Mid       float64 // geometric mean of the trials' values, or their arithmetic mean if the metric may be 0
 	Low, High float64 // 95 % confidence interval of the mean, or the range of the values if the metric counts events
 
-	values []float64 // the metric's value in each valid trial
-	sd     float64   // standard deviation of the logarithms of values
+	values    []float64 // the metric's value in each valid trial
+	logStdDev float64   // standard deviation of the logarithms of values
 }
 
 // A Curve is a group of settings that differ only in the swept value, which is the value of the numeric field on the x
@@ -33,7 +33,7 @@ const (
 )
 
 // newPoint summarizes a metric over the valid trials of a setting.
-func pointOf(f Metric, s Setting, trials []Trial) Point {
+func newPoint(f Metric, s Setting, trials []Trial) Point {
 	var values []float64
 	for i := range trials {
 		if trials[i].Excluded != "" || !trials[i].equal(s) {
@@ -73,7 +73,7 @@ func (p Point) withValues(f Metric, values []float64) Point {
 	}
 	g := stats.NewGeometric(values)
 	p.Mid = g.Mean
-	p.sd = g.SD
+	p.logStdDev = g.SD
 	p.Low, p.High = g.Interval(confidence)
 	return p
 }
@@ -81,9 +81,9 @@ func (p Point) withValues(f Metric, values []float64) Point {
 // Points returns a curve's points for a metric, in ascending order of the swept value.
 func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 	for _, s := range c.Doses {
-		p := pointOf(f, s, trials)
+		p := newPoint(f, s, trials)
 		if d.Dose >= 0 {
-			p.Dose = d.scale.value(s.Levels[d.Dose])
+			p.Dose = d.sweptFormat.parseValue(s.Levels[d.Dose])
 		}
 		if p.N > 0 {
 			out = append(out, p)
@@ -125,12 +125,12 @@ func (d *Design) listedCurves() (out []Curve) {
 
 // curveOf returns the setting that identifies the curve of s, which is s without its swept value.
 func (d *Design) curveOf(s Setting) Setting {
-	s.Levels = d.levelsWithoutDose(s)
+	s.Levels = d.levelsWithoutSweptValue(s)
 	return s
 }
 
 // levelsWithoutSweptValue returns a copy of a setting's field values in which the value of the swept field is "".
-func (d *Design) levelsWithoutDose(s Setting) []string {
+func (d *Design) levelsWithoutSweptValue(s Setting) []string {
 	out := slices.Clone(s.Levels)
 	if d.Dose >= 0 {
 		out[d.Dose] = ""

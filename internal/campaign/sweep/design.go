@@ -37,47 +37,47 @@ type Design struct {
 
 	settings     []Setting
 	controls     []Setting
-	isFaultField []bool // for each factor, whether its path is under one of disturbancePaths
-	scale        scale  // parses and formats the values of the swept factor
+	isFaultField []bool       // for each factor, whether its path is under one of disturbancePaths
+	sweptFormat  numberFormat // parses and formats the values of the swept factor
 
-	scopes []metric.Scope // the operations, phases and faults that metrics can refer to in the settings' scenarios
-	stored bool           // whether the sweep was loaded from its directory; its metrics are then not validated
+	metricScopes   []metric.Scope // the operations, phases and faults that metrics can refer to in the settings' scenarios
+	loadedFromDisk bool           // whether the sweep was loaded from its directory; its metrics are then not validated
 
 	// type of file operation that each fault affects, by fault index; see [Design.fileOpOfFault]
-	operations map[int]string
+	faultFileOps map[int]string
 }
 
 // faultsPath is the path of the list of faults in a scenario.
 const faultsPath = "timeline.faults"
 
 // disturbancePaths are the scenario fields that a fault-free control run leaves out.
-var triggerPaths = []string{faultsPath, "timeline.load", "timeline.actions", "timeline.repeat"}
+var disturbancePaths = []string{faultsPath, "timeline.load", "timeline.actions", "timeline.repeat"}
 
 // New returns the design of a sweep of at most maxRuns runs. Its errors carry file positions.
-func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
-	return newDesign(s, shard, allowed, false)
+func New(s *scenarios.Sweep, shard Shard, maxRuns int) (*Design, error) {
+	return newDesign(s, shard, maxRuns, false)
 }
 
-func newDesign(s *scenarios.Sweep, shard Shard, allowed int, stored bool) (*Design, error) {
-	d := &Design{Sweep: s, Dose: -1, Shard: shard, stored: stored, operations: map[int]string{}}
+func newDesign(s *scenarios.Sweep, shard Shard, maxRuns int, stored bool) (*Design, error) {
+	d := &Design{Sweep: s, Dose: -1, Shard: shard, loadedFromDisk: stored, faultFileOps: map[int]string{}}
 	for i, f := range s.Factors {
-		d.isFaultField = append(d.isFaultField, slices.ContainsFunc(triggerPaths, func(path string) bool {
+		d.isFaultField = append(d.isFaultField, slices.ContainsFunc(disturbancePaths, func(path string) bool {
 			return strings.HasPrefix(f.Path, path)
 		}))
-		if sc, ok := scaleOf(f.Levels); ok && d.Dose < 0 {
+		if sc, ok := findNumberFormat(f.Levels); ok && d.Dose < 0 {
 			d.Dose = i
-			d.scale = sc
+			d.sweptFormat = sc
 		}
 	}
-	if i := slices.IndexFunc(s.Limits, func(w scenarios.Words) bool { return asksForMap(w.Text) }); i >= 0 {
-		if err := d.planMap(s.Limits[i]); err != nil {
+	if i := slices.IndexFunc(s.Limits, func(w scenarios.Words) bool { return requestsStabilityMap(w.Text) }); i >= 0 {
+		if err := d.prepareStabilityMap(s.Limits[i]); err != nil {
 			return nil, err
 		}
 	}
-	if err := d.expandSettings(allowed); err != nil {
+	if err := d.expandSettings(maxRuns); err != nil {
 		return nil, err
 	}
-	if err := d.readGoals(); err != nil {
+	if err := d.parseGoals(); err != nil {
 		return nil, err
 	}
 	if s.Search && (d.Dose < 0 || (len(d.Limits) == 0 && !d.Map)) {
@@ -88,10 +88,10 @@ func newDesign(s *scenarios.Sweep, shard Shard, allowed int, stored bool) (*Desi
 		return nil, s.TooMuch(fmt.Sprintf("a search cannot be split into %d shards: each curve is searched "+
 			"sequentially, and there are %d curves", shard.Of, len(d.listedCurves())), "")
 	}
-	if err := d.prepareStairs(); err != nil {
+	if err := d.prepareLoadRamp(); err != nil {
 		return nil, err
 	}
-	return d, d.checkStanding()
+	return d, d.checkLongRunningCluster()
 }
 
 // Repeats returns the range of repetitions per setting. It is a single number unless the sweep file sets "until" or
@@ -106,16 +106,16 @@ func (d *Design) Repeats() scenarios.Repeats {
 
 // expandSettings fills in d.settings and d.controls. It returns an error if the sweep may need more than maxRuns runs
 // or has too many settings.
-func (d *Design) expandSettings(allowed int) error {
+func (d *Design) expandSettings(maxRuns int) error {
 	s := d.Sweep
 	count := s.Settings()
 	rows := s.Listed
-	if runs := count * float64(d.Repeats().Most); runs > float64(allowed) || count > scenarios.MaxSettings {
+	if runs := count * float64(d.Repeats().Most); runs > float64(maxRuns) || count > scenarios.MaxSettings {
 		sc, _, err := s.Scenario(d.firstLevels())
 		if err != nil {
 			return err
 		}
-		limit := fmt.Sprintf("%d runs", allowed)
+		limit := fmt.Sprintf("%d runs", maxRuns)
 		hint := "list fewer values, set repeats: 3, or raise --max-runs"
 		if count > scenarios.MaxSettings {
 			limit = fmt.Sprintf("%d settings", scenarios.MaxSettings)
@@ -144,8 +144,8 @@ func (d *Design) expandSettings(allowed int) error {
 			return err
 		}
 		d.settings = append(d.settings, Setting{Levels: row})
-		d.noteOperations(sc)
-		d.noteScope(sc)
+		d.recordFileOps(sc)
+		d.recordMetricScope(sc)
 		if sc.Timeline.Faulty() == 0 || d.Map {
 			continue
 		}
@@ -223,7 +223,7 @@ func (d *Design) missingTrials(block int, pending []Setting, before, done []Tria
 	all := slices.Clone(pending)
 	for _, s := range pending {
 		c := d.controlOf(s.Levels)
-		if d.Sweep.Standing && tallyOf(c, before).valid >= d.Sweep.Repeats.Most {
+		if d.Sweep.Standing && countTrialsOf(c, before).valid >= d.Sweep.Repeats.Most {
 			continue // No more controls are needed: each trial is compared with the fault-free period before it.
 		}
 		if slices.ContainsFunc(d.controls, c.equal) && !slices.ContainsFunc(all, c.equal) {
@@ -233,7 +233,7 @@ func (d *Design) missingTrials(block int, pending []Setting, before, done []Tria
 	seed.Stream(d.Sweep.Seed, fmt.Sprintf("block %d of a sweep", block)).Shuffle(len(all),
 		func(i, k int) { all[i], all[k] = all[k], all[i] })
 	for _, s := range all {
-		t := tallyOf(s, done)
+		t := countTrialsOf(s, done)
 		if !slices.Contains(t.blocks, block) && t.invalid <= d.Sweep.Retries {
 			out = append(out, Trial{Setting: s, Block: block, Try: t.tries[block] + 1})
 		}
@@ -244,14 +244,14 @@ func (d *Design) missingTrials(block int, pending []Setting, before, done []Tria
 }
 
 // A trialCounts counts the valid and invalid trials of one setting.
-type tally struct {
+type trialCounts struct {
 	valid, invalid int
 	blocks         []int       // indexes of the blocks in which the setting has a valid trial
 	tries          map[int]int // number of attempts by block
 }
 
-func tallyOf(s Setting, trials []Trial) tally {
-	t := tally{tries: map[int]int{}}
+func countTrialsOf(s Setting, trials []Trial) trialCounts {
+	t := trialCounts{tries: map[int]int{}}
 	for _, v := range trials {
 		if !v.equal(s) {
 			continue
@@ -275,9 +275,9 @@ func (d *Design) pendingSettings(before []Trial) (out []Setting) {
 	minRepeats := d.Shard.Share(d.Sweep.Repeats.Least)
 	maxRepeats := d.Shard.Share(d.Sweep.Repeats.Most)
 	for _, s := range d.settings {
-		t := tallyOf(s, before)
+		t := countTrialsOf(s, before)
 		if t.invalid > d.Sweep.Retries || t.valid >= maxRepeats ||
-			(t.valid >= minRepeats && d.preciseEnough(s, before)) {
+			(t.valid >= minRepeats && d.isPreciseEnough(s, before)) {
 			continue
 		}
 		out = append(out, s)
@@ -287,11 +287,11 @@ func (d *Design) pendingSettings(before []Trial) (out []Setting) {
 
 // isPreciseEnough reports whether the main metric's confidence interval at a setting is as narrow as requested. A shard
 // assumes that the other shards contribute as many trials as it does.
-func (d *Design) preciseEnough(s Setting, trials []Trial) bool {
+func (d *Design) isPreciseEnough(s Setting, trials []Trial) bool {
 	if d.Within == 0 {
 		return true
 	}
-	p := pointOf(d.Metric, s, trials)
+	p := newPoint(d.Metric, s, trials)
 	if p.N < 2 {
 		return false
 	}
@@ -306,7 +306,7 @@ func (d *Design) preciseEnough(s Setting, trials []Trial) bool {
 func (d *Design) Runs(done []Trial) (minRuns, maxRuns int) {
 	count := func(repeats int) (n int) {
 		for _, s := range append(slices.Clone(d.settings), d.controls...) {
-			t := tallyOf(s, done)
+			t := countTrialsOf(s, done)
 			n += max(0, d.Shard.Share(repeats)-t.valid)
 		}
 		return n

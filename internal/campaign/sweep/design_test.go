@@ -103,7 +103,7 @@ const varyThreeDelays = `vary:
   timeline.faults[0].disk.delay.add: [1ms, 10ms, 100ms]
 `
 
-func TestEachBlockRunsAllSettingsInItsOwnSeededOrder(t *testing.T) {
+func TestEachRepetitionRunsAllSettingsInItsOwnSeededOrder(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays+"  target.nodes: [3, 5]\nrepeats: 4\n")
 	done := fakeStore{slowdown: constantSlowdown(2)}.runSweep(t, d)
 	if len(done) != 4*(3*2+2) { // There are 3 delays × 2 cluster sizes, and a fault-free control for each cluster size.
@@ -136,7 +136,7 @@ func TestSettingRepeatsUntilRequestedPrecision(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays+"until: p50(put) / baseline ±5%\nrepeats: 3 to 40\n")
 	done := fakeStore{noise: 0.08, slowdown: func(levels []string, block int) float64 { return 2 }}.runSweep(t, d)
 	for _, s := range d.settings {
-		p := pointOf(d.Metric, s, done)
+		p := newPoint(d.Metric, s, done)
 		if width := math.Log(p.High / p.Low); width > 2*math.Log(1.05)+1e-9 || p.N < 4 || p.N > 30 {
 			t.Errorf("%v: %d runs, %.3f to %.3f", s.Levels, p.N, p.Low, p.High)
 		}
@@ -150,7 +150,7 @@ func TestIntervalsKeepTheirCoverageWithEarlyStopping(t *testing.T) {
 	const sweeps = 400
 	hit := 0
 	for i := range sweeps {
-		p := pointOf(d.Metric, d.settings[0],
+		p := newPoint(d.Metric, d.settings[0],
 			fakeStore{noise: 0.15, seed: uint64(i), slowdown: constantSlowdown(3)}.runSweep(t, d))
 		if p.Low <= 3 && 3 <= p.High {
 			hit++
@@ -168,8 +168,8 @@ func TestInconclusiveTrialsAreRetriedUpToTheLimit(t *testing.T) {
 	done := fakeStore{slowdown: constantSlowdown(2), isInvalid: func(v Trial) bool {
 		return !v.Control && (v.Levels[0] == "100ms" || (v.Levels[0] == "10ms" && v.Block == 1 && v.Try == 1))
 	}}.runSweep(t, d)
-	for level, want := range map[string]tally{"1ms": {valid: 3}, "10ms": {valid: 3, invalid: 1}, "100ms": {invalid: 3}} {
-		if got := tallyOf(Setting{Levels: []string{level}}, done); got.valid != want.valid ||
+	for level, want := range map[string]trialCounts{"1ms": {valid: 3}, "10ms": {valid: 3, invalid: 1}, "100ms": {invalid: 3}} {
+		if got := countTrialsOf(Setting{Levels: []string{level}}, done); got.valid != want.valid ||
 			got.invalid != want.invalid {
 			t.Errorf("%s: %d that count and %d others, want %d and %d", level, got.valid, got.invalid, want.valid,
 				want.invalid)
@@ -177,7 +177,7 @@ func TestInconclusiveTrialsAreRetriedUpToTheLimit(t *testing.T) {
 	}
 }
 
-func TestShardsTogetherRunEveryBlock(t *testing.T) {
+func TestShardsTogetherRunEveryRepetition(t *testing.T) {
 	blocks := map[int]int{}
 	for i := range 3 {
 		d, err := loadDesign(t, varyThreeDelays+"repeats: 6\n", Shard{I: i + 1, Of: 3})

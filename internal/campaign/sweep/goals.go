@@ -12,7 +12,7 @@ import (
 )
 
 // requestedMetrics returns the metrics that the sweep file asks for: the main metric and the metrics in its limits.
-func (d *Design) goals() []Metric {
+func (d *Design) requestedMetrics() []Metric {
 	all := []Metric{d.Metric}
 	for _, l := range d.Limits {
 		all = append(all, l.Metric)
@@ -24,63 +24,63 @@ func (d *Design) goals() []Metric {
 func (d *Design) sharesCluster() bool { return d.Sweep.Standing || d.Sweep.Stairs > 0 }
 
 // recordMetricScope records which operations, phases and faults a metric can refer to in the scenario of one setting.
-func (d *Design) noteScope(sc *scenarios.Scenario) {
+func (d *Design) recordMetricScope(sc *scenarios.Scenario) {
 	scope := scenarios.MetricScope(sc)
 	if d.sharesCluster() {
 		scope.Phases = []string{"baseline", "fault"}
 	}
-	if n := len(d.scopes); n == 0 || !reflect.DeepEqual(d.scopes[n-1], scope) {
-		d.scopes = append(d.scopes, scope)
+	if n := len(d.metricScopes); n == 0 || !reflect.DeepEqual(d.metricScopes[n-1], scope) {
+		d.metricScopes = append(d.metricScopes, scope)
 	}
 }
 
 // parseGoals parses the sweep file's "until" and "limits" fields into d.
-func (d *Design) readGoals() error {
+func (d *Design) parseGoals() error {
 	var ops []string
-	for _, scope := range d.scopes {
+	for _, scope := range d.metricScopes {
 		ops = append(ops, scope.Ops...)
 	}
 	slices.Sort(ops)
 	ops = slices.Compact(ops)
-	if err := d.readUntil(ops); err != nil {
+	if err := d.parseUntil(ops); err != nil {
 		return err
 	}
 	for _, w := range d.Sweep.Limits {
-		if asksForMap(w.Text) {
+		if requestsStabilityMap(w.Text) {
 			continue
 		}
 		c, err := metric.ParseCondition(w.Text, ops...)
 		if err != nil {
 			return d.syntaxError(w, err, "throughput < 90% of baseline, leader_changes > 0 or errors > 1%")
 		}
-		if err := d.checkGoal(w, c.Query, c.Check); err != nil {
+		if err := d.checkMeasurable(w, c.Query, c.Check); err != nil {
 			return err
 		}
-		d.Limits = append(d.Limits, limitOf(w.Text, c))
+		d.Limits = append(d.Limits, newLimit(w.Text, c))
 	}
 	return nil
 }
 
 // parseUntil sets the main metric from the sweep file's "until" field. The default is the median latency, relative to
 // the baseline if there are faults.
-func (d *Design) readUntil(ops []string) error {
+func (d *Design) parseUntil(ops []string) error {
 	w := d.Sweep.Until
 	if w.Text == "" {
 		d.Metric.Query = metric.Of("p50", metric.All, metric.Period{})
 		ratio := func(s metric.Scope) []metric.Problem { return d.Metric.CheckRatio("baseline", s) }
-		d.Metric.Relative = len(d.controls) > 0 && d.unmeasurable(ratio) == nil
+		d.Metric.Relative = len(d.controls) > 0 && d.problemsIfUnmeasurable(ratio) == nil
 		return nil
 	}
 	p, err := metric.ParsePrecision(w.Text, ops...)
 	if err != nil {
 		return d.syntaxError(w, err, "p50(put) ±5% or p50(put) / baseline ±5%")
 	}
-	d.Metric = relativeTo(p.Query, p.Reference)
+	d.Metric = newRelativeMetric(p.Query, p.Reference)
 	d.Within = p.Within / 100
-	if p.FromHeal() || (p.Period == metric.Phase("fixed") && !d.stored) {
+	if p.FromHeal() || (p.Period == metric.Phase("fixed") && !d.loadedFromDisk) {
 		d.controls = nil // A fault-free control has no fault to heal and no fix, so it cannot have this metric.
 	}
-	return d.checkGoal(w, p.Query, func(s metric.Scope) []metric.Problem {
+	return d.checkMeasurable(w, p.Query, func(s metric.Scope) []metric.Problem {
 		return append(p.Check(s), p.CheckRatio(p.Reference, s)...)
 	})
 }
@@ -94,14 +94,14 @@ func (d *Design) syntaxError(w scenarios.Words, err error, example string) error
 }
 
 // checkMeasurable returns an error if a metric query would have a value in no trial.
-func (d *Design) checkGoal(w scenarios.Words, q metric.Query, check func(metric.Scope) []metric.Problem) error {
-	if d.stored {
+func (d *Design) checkMeasurable(w scenarios.Words, q metric.Query, check func(metric.Scope) []metric.Problem) error {
+	if d.loadedFromDisk {
 		return nil
 	}
 	if why := q.Refusal(metric.ForSharedCluster, plan.Load{}); why != "" && d.sharesCluster() {
 		return d.Sweep.Mistake(w, why, "")
 	}
-	if problems := d.unmeasurable(check); problems != nil {
+	if problems := d.problemsIfUnmeasurable(check); problems != nil {
 		return d.Sweep.Mistake(w, problems[0].Msg, problems[0].Hint)
 	}
 	return nil
@@ -109,9 +109,9 @@ func (d *Design) checkGoal(w scenarios.Words, q metric.Query, check func(metric.
 
 // problemsIfUnmeasurable returns nil if check finds no problem in at least one setting. Otherwise it returns the
 // problems of the first setting.
-func (d *Design) unmeasurable(check func(metric.Scope) []metric.Problem) []metric.Problem {
-	if slices.ContainsFunc(d.scopes, func(s metric.Scope) bool { return check(s) == nil }) {
+func (d *Design) problemsIfUnmeasurable(check func(metric.Scope) []metric.Problem) []metric.Problem {
+	if slices.ContainsFunc(d.metricScopes, func(s metric.Scope) bool { return check(s) == nil }) {
 		return nil
 	}
-	return check(d.scopes[0])
+	return check(d.metricScopes[0])
 }

@@ -28,10 +28,10 @@ type Job struct {
 
 	Busy bool // whether to keep trials despite CPU use by other processes
 
-	forMap     bool           // whether the run is part of a search for the load above which the store fails metastably
-	queries    []metric.Query // the queries whose values each trial stores
-	goals      []Metric       // the main metric and the metrics in the sweep's limits
-	timeSlices []timeSlice    // one for each trial if the trials share a cluster; otherwise nil
+	forStabilityMap  bool           // whether the run is part of a search for the load above which the store fails metastably
+	queries          []metric.Query // the queries whose values each trial stores
+	requestedMetrics []Metric       // the main metric and the metrics in the sweep's limits
+	timeSlices       []timeSlice    // one for each trial if the trials share a cluster; otherwise nil
 }
 
 // A timeSlice is the period of one trial in a run that holds several trials. Times are in nanoseconds.
@@ -47,7 +47,7 @@ type timeSlice struct {
 // Limits of one run on a long-running cluster. They bound the number of faults in a plan, and the work that is lost if
 // the run is killed.
 const (
-	maxFaults          = 100
+	maxFaultsPerRun    = 100
 	maxSharedRunLength = 10 * time.Minute
 )
 
@@ -60,17 +60,17 @@ func (d *Design) Job(next []Trial, version string) (Job, error) {
 		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}
 	j.queries = d.queries()
-	j.forMap = d.Map
-	j.goals = d.goals()
+	j.forStabilityMap = d.Map
+	j.requestedMetrics = d.requestedMetrics()
 	return j, err
 }
 
 func (d *Design) planJob(next []Trial, version string) (Job, error) {
 	if d.Sweep.Stairs > 0 {
-		return d.stairsJob(next, version)
+		return d.newLoadRampJob(next, version)
 	}
 	if d.Sweep.Standing {
-		return d.standingJob(next, version)
+		return d.newLongRunningJob(next, version)
 	}
 	v := next[0]
 	sc, source, err := d.Sweep.Scenario(d.completeLevels(v.Setting))
@@ -84,7 +84,7 @@ func (d *Design) planJob(next []Trial, version string) (Job, error) {
 		return j, err
 	}
 	hasDiskFaults := j.Plan.HurtsDisks()
-	if j.Plan, err = withoutFaults(sc, runSeed, version); err == nil && hasDiskFaults {
+	if j.Plan, err = planWithoutFaults(sc, runSeed, version); err == nil && hasDiskFaults {
 		// A fault-free control uses the same type of disk as the runs that it is compared with.
 		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}
@@ -117,7 +117,7 @@ func (v Trial) name() string {
 }
 
 // planWithoutFaults plans a run that has the scenario's phases and operations, and no fault.
-func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.Plan, error) {
+func planWithoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.Plan, error) {
 	baseline := *sc
 	faulty := sc.Timeline.Faulty()
 	t := sc.Timeline
@@ -138,7 +138,7 @@ func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.P
 
 // checkLongRunningCluster returns an error if the sweep's "rest" field is invalid, or if the sweep asks for a
 // long-running cluster (standing: true) and its trials cannot share one.
-func (d *Design) checkStanding() error {
+func (d *Design) checkLongRunningCluster() error {
 	if r := d.Sweep.Rest; r != 0 && (!d.Sweep.Standing || r < minRest) {
 		return d.Sweep.TooMuch(fmt.Sprintf("rest: %s needs standing: true and must be at least %s",
 			quantity.Duration(r), quantity.Duration(minRest)), "for example, rest: 2s")
@@ -191,7 +191,7 @@ func (d *Design) restAfter(kinds []string) (total, baseline time.Duration) {
 
 // newLongRunningJob returns a job that runs trials in sequence on one long-running cluster. Each trial is preceded by a
 // fault-free period, which is its baseline.
-func (d *Design) standingJob(next []Trial, version string) (Job, error) {
+func (d *Design) newLongRunningJob(next []Trial, version string) (Job, error) {
 	var j Job
 	var combined scenarios.Scenario
 	at := time.Duration(0)
@@ -210,7 +210,7 @@ func (d *Design) standingJob(next []Trial, version string) (Job, error) {
 			// The run is named after its first trial, and marked as holding several.
 			j.Name = strings.Replace(v.name(), "-", "-standing-from-", 1)
 			j.Source = source
-		} else if len(combined.Timeline.Faults)+len(faults) > maxFaults || at+length > maxSharedRunLength {
+		} else if len(combined.Timeline.Faults)+len(faults) > maxFaultsPerRun || at+length > maxSharedRunLength {
 			break
 		}
 		t := timeSlice{start: int64(at), end: int64(at + length), baselineLength: int64(baseline)}
@@ -242,7 +242,7 @@ func (d *Design) standingJob(next []Trial, version string) (Job, error) {
 }
 
 // Measure returns the trials of the finished run in fsys. runErr is why the run has no result, or nil.
-func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Duration) ([]Trial, error) {
+func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duration) ([]Trial, error) {
 	out := slices.Clone(j.Trials)
 	for i := range out {
 		v := &out[i]
@@ -250,12 +250,12 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 		v.Verdict = res.Verdict
 		v.Took = int64(took) / int64(len(out))
 		v.Offered = offeredRates(j.Plan.Load)
-		if unjudged != nil {
+		if runErr != nil {
 			v.Verdict = run.Inconclusive
-			v.Excluded = unjudged.Error()
+			v.Excluded = runErr.Error()
 		}
 	}
-	if unjudged != nil {
+	if runErr != nil {
 		return out, nil
 	}
 	events, err := run.ReadEvents(fsys)
@@ -275,10 +275,10 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 		out[0].LeaderChanges = res.LeaderChanges
 		out[0].measure(rec.Source, j.queries)
 		invalid := whyInvalid
-		if j.forMap {
-			invalid = whyUnclassified
+		if j.forStabilityMap {
+			invalid = whyRecoveryUnclassified
 		}
-		out[0].Excluded = cmp.Or(invalid(res), j.hostBusy(&out[0], others))
+		out[0].Excluded = cmp.Or(invalid(res), j.checkHostLoad(&out[0], others))
 		if res.Recovery != nil {
 			out[0].Recovery = res.Recovery.Class
 		}
@@ -286,7 +286,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 		j.measureSlices(rec, res, others, out)
 	}
 	for i, v := range out {
-		out[i].Excluded = cmp.Or(v.Excluded, whyTooFewClients(v, j.goals))
+		out[i].Excluded = cmp.Or(v.Excluded, whyTooFewClients(v, j.requestedMetrics))
 	}
 	return out, rec.Close()
 }
@@ -295,7 +295,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 // guarantee does not invalidate them.
 func whyInvalid(r run.Result) string {
 	switch {
-	case r.Verdict == run.Inconclusive && !inconclusiveBecauseReadOnly(r):
+	case r.Verdict == run.Inconclusive && !isInconclusiveBecauseReadOnly(r):
 		return r.Why
 	case r.Load.Verdict == "starved":
 		return r.Load.Why
@@ -304,7 +304,7 @@ func whyInvalid(r run.Result) string {
 	}
 	for _, f := range r.Faults {
 		// The verdict gives only its first reason, which may hide an unverified fault.
-		if why := whyUnverified(f); why != "" && inconclusiveBecauseReadOnly(r) {
+		if why := whyUnverified(f); why != "" && isInconclusiveBecauseReadOnly(r) {
 			return why
 		}
 	}
@@ -313,7 +313,7 @@ func whyInvalid(r run.Result) string {
 
 // isInconclusiveBecauseReadOnly reports whether a run is inconclusive because its clients read and never wrote. Such a
 // run shows nothing about consistency, but its latencies are valid.
-func inconclusiveBecauseReadOnly(r run.Result) bool {
+func isInconclusiveBecauseReadOnly(r run.Result) bool {
 	return r.Reason == run.NothingSeen && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
 		return p.Ops["get"].OK > 0 && p.Ops["get"].Response.N == p.Ops["all"].Response.N
 	})
@@ -332,7 +332,7 @@ const maxForeignCPU = 0.3
 
 // checkHostLoad sets [Trial.Foreign] of v to the highest CPU share of other processes in the baseline and fault phases.
 // It returns a reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
-func (j Job) hostBusy(v *Trial, others turns.Others) string {
+func (j Job) checkHostLoad(v *Trial, others turns.Others) string {
 	when := ""
 	for _, p := range v.Phases {
 		if share := others.Share(p.Start, p.End); share > v.Foreign && (p.Name == "baseline" || p.Name == "fault") {
@@ -376,10 +376,10 @@ func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.Ot
 			v.Phases = append(v.Phases, p)
 		}
 		if res.Verdict == run.Inconclusive && !slices.Contains(perTrialReasons, res.Reason) &&
-			!inconclusiveBecauseReadOnly(res) {
+			!isInconclusiveBecauseReadOnly(res) {
 			why = res.Why
 		}
-		v.Excluded = cmp.Or(why, j.hostBusy(v, others))
+		v.Excluded = cmp.Or(why, j.checkHostLoad(v, others))
 		baseline = append(baseline, float64(v.Phases[0].Ops["all"].Response.P50))
 		v.LeaderChanges = rec.LeaderChanges("", []metric.Span{{Start: start, End: end}})
 		v.measure(j.timeSlices[i].withOwnFaults(rec.Source), j.queries)

@@ -13,7 +13,7 @@ import (
 )
 
 // A fault-free control must differ from the runs that it is compared with only in having no fault.
-func TestControlUsesSameDiskAsFaultyRuns(t *testing.T) {
+func TestFaultFreeControlRunUsesSameDiskTypeAsFaultyRuns(t *testing.T) {
 	for _, tt := range []struct{ name, vary, want string }{
 		{"faults of disks", "timeline.faults[0].disk.delay.add: [1ms, 10ms]", plan.DiskSlowFS},
 		{"as the scenario says", "timeline.faults[0].disk.delay.add: [1ms, 10ms]\n  target.disk: [plain]", plan.DiskPlain},
@@ -31,9 +31,9 @@ func TestControlUsesSameDiskAsFaultyRuns(t *testing.T) {
 	}
 }
 
-// TestListedSettingsMaySetDifferentFields covers sweeps over several stores, where one store has configuration fields
+// TestListedSweepSettingsMayOverrideDifferentScenarioFields covers sweeps over several stores, where one store has configuration fields
 // that another lacks.
-func TestListedSettingsMaySetDifferentFields(t *testing.T) {
+func TestListedSweepSettingsMayOverrideDifferentScenarioFields(t *testing.T) {
 	d := mustDesign(t, "vary:\n  - {target.kind: etcd, target.config.version: \"3.6\"}\n  - {target.config.reads: lease, seed: 100}\n")
 	for _, v := range d.Next(nil) {
 		j, err := d.Job([]Trial{v}, "test")
@@ -49,7 +49,7 @@ func TestListedSettingsMaySetDifferentFields(t *testing.T) {
 	}
 }
 
-func TestSameFieldOfTwoFaultsGetsTwoColumns(t *testing.T) {
+func TestSameFieldOfTwoFaultsGetsTwoCSVColumns(t *testing.T) {
 	two := "[{at: 0s, for: 1s, disk.delay: {on: n1, add: 1ms}}, {at: 0s, for: 1s, disk.delay: {on: n2, add: 1ms}}]"
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
 	text := "version: 1\nname: two\ntimeline: {faults: " + two +

@@ -30,7 +30,7 @@ var (
 	}
 	// wordExpansions expands the abbreviations and short words in paths. Words that map to "" add no information and
 	// are dropped.
-	terms = map[string]string{
+	wordExpansions = map[string]string{
 		"net": "network", "cpu": "CPU", "cpus": "CPUs", "gc": "GC", "gogc": "GOGC", "iops": "IOPS", "rpc": "RPC",
 		"udp": "UDP", "oom": "OOM", "op": "operation", "dist": "distribution", "corr": "correlation",
 		"alloc": "allocation rate", "every": "interval", "for": "duration", "at": "start time",
@@ -39,15 +39,15 @@ var (
 	// selectorNames holds readable names for the parameters that select nodes, in any fault kind.
 	selectorNames = map[string]string{"on": "fault location", "from": "fault source", "to": "fault destination"}
 
-	faultField = regexp.MustCompile(`^timeline\.(faults|fixes)(?:\[(\d+)\])?\.?(.*)$`)
-	faultTimes = regexp.MustCompile(`\b(at|for): *[^,}]+,?`)
+	faultFieldPattern = regexp.MustCompile(`^timeline\.(faults|fixes)(?:\[(\d+)\])?\.?(.*)$`)
+	faultTimesPattern = regexp.MustCompile(`\b(at|for): *[^,}]+,?`)
 )
 
 // humanize turns a path into words separated by spaces. It expands abbreviations and drops repeated words.
 func humanize(path string) string {
 	var out []string
 	for _, word := range strings.FieldsFunc(path, func(r rune) bool { return strings.ContainsRune("._[]", r) }) {
-		if term, ok := terms[word]; ok {
+		if term, ok := wordExpansions[word]; ok {
 			word = term
 		}
 		if word != "" && !slices.Contains(out, word) {
@@ -71,7 +71,7 @@ func (d *Design) FactorName(factor int) string {
 // fieldName returns a field's readable name. id distinguishes the field from others with the same name, as in "fault
 // 2".
 func (d *Design) fieldName(path string) (name, id string) {
-	m := faultField.FindStringSubmatch(path)
+	m := faultFieldPattern.FindStringSubmatch(path)
 	if m == nil {
 		section, rest, _ := strings.Cut(path, ".")
 		switch {
@@ -91,7 +91,7 @@ func (d *Design) fieldName(path string) (name, id string) {
 	case noun == "fault" && isSelector:
 		return selector, id
 	case noun == "fault" && fieldNames[field] != "":
-		return strings.Replace(fieldNames[field], "{op}", d.operation(index), 1), id
+		return strings.Replace(fieldNames[field], "{op}", d.fileOpOfFault(index), 1), id
 	case len(words) < 3: // The path names a whole fault or fix, or a field that all kinds have, such as "for".
 		return humanize(noun + "." + field), id
 	}
@@ -100,21 +100,21 @@ func (d *Design) fieldName(path string) (name, id string) {
 
 // fileOpOfFault returns the type of file operation, such as "fsync", that a fault affects in all settings. It returns
 // "disk" if there is no single type.
-func (d *Design) operation(fault int) string {
-	if op, ok := d.operations[fault]; ok && op != "all" {
+func (d *Design) fileOpOfFault(fault int) string {
+	if op, ok := d.faultFileOps[fault]; ok && op != "all" {
 		return cmp.Or(op, "disk")
 	}
 	return "disk"
 }
 
 // recordFileOps records the type of file operation that each fault of a scenario affects, for [Design.fileOpOfFault].
-func (d *Design) noteOperations(sc *scenarios.Scenario) {
+func (d *Design) recordFileOps(sc *scenarios.Scenario) {
 	for i, f := range sc.Timeline.Faults {
 		op, _ := f.Params["op"].(string)
-		if other, seen := d.operations[i]; seen && other != op {
+		if other, seen := d.faultFileOps[i]; seen && other != op {
 			op = ""
 		}
-		d.operations[i] = op
+		d.faultFileOps[i] = op
 	}
 }
 
@@ -142,7 +142,7 @@ func levelName(level string) string {
 		return level
 	}
 	plain := strings.NewReplacer("{", "", "}", "", "[", "", "]", "", ": ", " ")
-	return strings.Join(strings.Fields(plain.Replace(faultTimes.ReplaceAllString(level, ""))), " ")
+	return strings.Join(strings.Fields(plain.Replace(faultTimesPattern.ReplaceAllString(level, ""))), " ")
 }
 
 // Categories returns the name of the x axis of a sweep that varies no numeric field, and a function that returns a
@@ -194,12 +194,12 @@ func (f Metric) AxisUnit() string {
 	return f.Unit()
 }
 
-var querySyntax = regexp.MustCompile(`^(p\d|\w+\()`)
+var queryPrefixPattern = regexp.MustCompile(`^(p\d|\w+\()`)
 
 // Capitalize returns name with its first letter in upper case, for the start of a label. A percentile, such as p99, or
 // a metric query keeps its lower case.
 func Capitalize(name string) string {
-	if name == "" || name[0] < 'a' || name[0] > 'z' || querySyntax.MatchString(name) {
+	if name == "" || name[0] < 'a' || name[0] > 'z' || queryPrefixPattern.MatchString(name) {
 		return name
 	}
 	return strings.ToUpper(name[:1]) + name[1:]

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestFieldNames(t *testing.T) {
+func TestScenarioFieldPathsGetReadableNames(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays)
 	for path, want := range map[string]string{
 		"timeline.faults[0].disk.delay.add":      "added fsync latency",
@@ -46,7 +46,7 @@ func TestFieldNames(t *testing.T) {
 	}
 }
 
-func TestAxisLabels(t *testing.T) {
+func TestAxisLabelNamesMetricAndUnitThatFitsTheRange(t *testing.T) {
 	for _, tt := range []struct {
 		metric    Metric
 		low, high float64
@@ -69,7 +69,7 @@ func TestAxisLabels(t *testing.T) {
 			t.Errorf("%s: %q in units of %v, want %q and %v", tt.metric, got, size, tt.want, tt.size)
 		}
 	}
-	for _, s := range scales[1:] {
+	for _, s := range numberFormats[1:] {
 		if displayUnits[s.Unit] == nil {
 			t.Errorf("a factor in %s has no unit on its axis", s.Unit)
 		}

@@ -46,7 +46,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 			for n < len(rest) && rest[n].dir == rest[0].dir {
 				n++
 			}
-			if err := d.upgrade(run.FS(rest[0].dir), rest[:n]); err != nil {
+			if err := d.remeasureOldTrials(run.FS(rest[0].dir), rest[:n]); err != nil {
 				notes = append(notes, fmt.Sprintf("%s: failed operations keep their measured latency: %v",
 					rest[0].dir, err))
 			}
@@ -90,7 +90,7 @@ func RunDirs(dir string) (runs []string, err error) {
 
 // Mixed returns an error if trials from several hosts cannot be merged. hostSummary describes the hosts' baselines, and
 // is empty for a single host.
-func (d *Design) Mixed(trials []Trial) (how string, err error) {
+func (d *Design) Mixed(trials []Trial) (hostSummary string, err error) {
 	if d.Metric.Relative && d.Metric.FromHeal() {
 		return "", fmt.Errorf("%s has no value in the baseline; remove --relative", d.Metric.Query)
 	}
@@ -127,16 +127,16 @@ func (d *Design) Mixed(trials []Trial) (how string, err error) {
 		}
 		each = append(each, text)
 	}
-	how = fmt.Sprintf("%d hosts; %s is %s", len(hosts), baseline, strings.Join(each, ", "))
-	for _, f := range d.goals() {
+	hostSummary = fmt.Sprintf("%d hosts; %s is %s", len(hosts), baseline, strings.Join(each, ", "))
+	for _, f := range d.requestedMetrics() {
 		if f.FromHeal() {
-			return how, fmt.Errorf("%s cannot be merged across hosts, and has no ratio to a baseline: %s; "+
-				"merge the directories of one host", f, how)
+			return hostSummary, fmt.Errorf("%s cannot be merged across hosts, and has no ratio to a baseline: %s; "+
+				"merge the directories of one host", f, hostSummary)
 		}
 		if !f.Relative && !f.countsEvents() {
-			return how, fmt.Errorf("%s cannot be merged across hosts, only its ratio to each host's baseline: %s; "+
-				"merge the directories of one host, or use --relative", f, how)
+			return hostSummary, fmt.Errorf("%s cannot be merged across hosts, only its ratio to each host's baseline: %s; "+
+				"merge the directories of one host, or use --relative", f, hostSummary)
 		}
 	}
-	return how, nil
+	return hostSummary, nil
 }

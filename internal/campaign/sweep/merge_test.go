@@ -38,7 +38,7 @@ func writeShard(t *testing.T, folder, name, more string, shard Shard, host strin
 	}
 }
 
-func TestMerge(t *testing.T) {
+func TestMergeAcrossHostsAllowsOnlyMetricsRelativeToBaseline(t *testing.T) {
 	const absolute, relative = varyThreeDelays + "repeats: 4\nuntil: p50(put) ±50%\n", varyThreeDelays +
 		"repeats: 4\nuntil: p50(put) / baseline ±50%\n"
 	for _, tt := range []struct {

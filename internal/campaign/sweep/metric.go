@@ -17,7 +17,7 @@ type Metric struct {
 
 // newRelativeMetric returns the metric that divides a query by its value in a phase. If phase is "", the metric is the
 // query itself.
-func relativeTo(q metric.Query, phase string) Metric {
+func newRelativeMetric(q metric.Query, phase string) Metric {
 	return Metric{Query: q, Relative: phase != "", ToFault: phase == "fault"}
 }
 
@@ -60,19 +60,19 @@ func (f Metric) countsEvents() bool { return f.IsOutcome() || f.Name == metric.L
 // Of returns the metric's value in a trial, and whether the trial has it.
 func (f Metric) Of(v Trial) (float64, bool) {
 	if !f.Relative {
-		return f.absolute(v)
+		return f.absoluteValue(v)
 	}
-	value, ok := f.arrivalCorrected(v)
+	value, ok := f.arrivalCorrectedValue(v)
 	f.Query = f.In(f.Reference())
-	reference, known := f.arrivalCorrected(v)
+	reference, known := f.arrivalCorrectedValue(v)
 	return value / reference, ok && known && reference > 0
 }
 
 // absoluteValue returns the metric's value in a trial without dividing it by a reference, and whether the trial has it.
-func (f Metric) absolute(v Trial) (float64, bool) {
+func (f Metric) absoluteValue(v Trial) (float64, bool) {
 	m, ok := v.Values[f.Query.String()]
 	if !ok {
-		return f.fromPhases(v)
+		return f.valueFromPhases(v)
 	}
 	if f.Percent {
 		m = m.Share()
@@ -81,8 +81,8 @@ func (f Metric) absolute(v Trial) (float64, bool) {
 }
 
 // arrivalCorrectedValue is like absoluteValue, but applies [arrivalCorrection] to the throughput of a whole phase.
-func (f Metric) arrivalCorrected(v Trial) (float64, bool) {
-	value, ok := f.absolute(v)
+func (f Metric) arrivalCorrectedValue(v Trial) (float64, bool) {
+	value, ok := f.absoluteValue(v)
 	if p, whole := f.phase(v); whole && f.Name == metric.Throughput && f.Shard == "" {
 		value *= arrivalCorrection(p, f.opKind(), v.Offered[f.opKind()])
 	}
@@ -112,11 +112,11 @@ type Limit struct {
 	noise float64 // standard deviation of the logarithms of the curve that the limit is applied to; see [estimateNoise]
 }
 
-func limitOf(text string, c metric.Condition) Limit {
-	l := Limit{Text: text, Metric: relativeTo(c.Query, c.Reference()), Value: c.Threshold(), Cmp: c.Cmp}
+func newLimit(text string, c metric.Condition) Limit {
+	l := Limit{Text: text, Metric: newRelativeMetric(c.Query, c.Reference()), Value: c.Threshold(), Cmp: c.Cmp}
 	l.Metric.Percent = c.IsShare()
 	return l
 }
 
 // isMetBy reports whether the limit's condition is true for the metric value v.
-func (l Limit) holds(v float64) bool { return metric.Holds(v, l.Cmp, l.Value) }
+func (l Limit) isMetBy(v float64) bool { return metric.Holds(v, l.Cmp, l.Value) }

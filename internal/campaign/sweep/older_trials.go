@@ -14,7 +14,7 @@ import (
 // trial's phases.
 
 // valueFromPhases returns the metric's absolute value in a trial that has no stored value for it.
-func (f Metric) fromPhases(v Trial) (float64, bool) {
+func (f Metric) valueFromPhases(v Trial) (float64, bool) {
 	if f.IsSeries() || f.FromHeal() || f.Percent || f.Shard != "" {
 		return 0, false // Older versions did not support these metrics.
 	}
@@ -22,12 +22,12 @@ func (f Metric) fromPhases(v Trial) (float64, bool) {
 		return float64(v.LeaderChanges), true
 	}
 	p, ok := f.phase(v)
-	value, known := f.fromPhase(v, p)
+	value, known := f.valueFromPhase(v, p)
 	return value, ok && known
 }
 
 // valueFromPhase returns the metric's value from the statistics of one phase, and whether the value is known.
-func (f Metric) fromPhase(v Trial, p run.Phase) (float64, bool) {
+func (f Metric) valueFromPhase(v Trial, p run.Phase) (float64, bool) {
 	// An operation kind is missing from Ops if the store completed no operation of that kind.
 	o := p.Ops[f.opKind()]
 	ok := len(p.Ops) > 0
@@ -79,7 +79,7 @@ func (v Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, b
 
 // remeasureOldTrials measures the latencies of one run's trials again, if they are from a version that did not count
 // failures as timeouts.
-func (d *Design) upgrade(fsys fs.FS, trials []Trial) error {
+func (d *Design) remeasureOldTrials(fsys fs.FS, trials []Trial) error {
 	uncharged := func(v Trial) bool {
 		return v.Values == nil && v.Charged == nil &&
 			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failedOps(p.Ops[metric.All]) > 0 })

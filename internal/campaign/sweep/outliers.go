@@ -9,8 +9,8 @@ import (
 
 // A trial is an outlier if it differs from the median of the nearby trials by more than both of these limits.
 const (
-	outlierRatio = 1.1
-	outlierSDs   = 4 // in standard deviations of the curve's noise
+	outlierRatio   = 1.1
+	outlierStdDevs = 4 // in standard deviations of the curve's noise
 )
 
 // withoutOutliers applies a Hampel filter. kept is the curve without the trials that are far from the others at the
@@ -21,7 +21,7 @@ func withoutOutliers(f Metric, points []Point) (kept, suspect []Point) {
 	if f.MayBeZero() {
 		return points, nil
 	}
-	maxDeviation := max(outlierRatio, math.Exp(outlierSDs*estimateNoise(points)))
+	maxDeviation := max(outlierRatio, math.Exp(outlierStdDevs*estimateNoise(points)))
 	for i, p := range points {
 		median := stats.Median(nearbyValues(points, i))
 		values := slices.DeleteFunc(slices.Clone(p.values),

@@ -2,7 +2,7 @@ package sweep
 
 import "testing"
 
-func TestOutliers(t *testing.T) {
+func TestOutlierFilterDropsIsolatedTrialsAndKeepsRealChanges(t *testing.T) {
 	l := mustDesign(t, varyThreeDelays+throughputLimits).Limits[0]
 	for _, tt := range []struct {
 		name             string
@@ -20,10 +20,10 @@ func TestOutliers(t *testing.T) {
 		for i, values := range tt.curve {
 			points = append(points, Point{Dose: float64(i + 1)}.withValues(l.Metric, values))
 		}
-		if c := Cross(l, points); c.Outliers != tt.outliers || len(c.suspect) != tt.doubts ||
+		if c := Cross(l, points); c.Outliers != tt.outliers || len(c.pointsWithOutliers) != tt.doubts ||
 			c.Runs != countTrials(points) {
 			t.Errorf("%s: %d outliers of %d runs, %d doses to repeat; want %d and %d", tt.name, c.Outliers, c.Runs,
-				len(c.suspect), tt.outliers, tt.doubts)
+				len(c.pointsWithOutliers), tt.outliers, tt.doubts)
 		}
 	}
 }

@@ -79,12 +79,12 @@ type Zone struct {
 func (d *Design) Results(trials []Trial, dir string) Results {
 	r := Results{
 		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(),
-		Unit: d.Metric.Unit(), Map: d.stabilityMap(trials), Notes: d.notes(trials),
+		Unit: d.Metric.Unit(), Map: d.stabilityMap(trials), Notes: d.incompleteValueNotes(trials),
 		LeftOut: []LeftOut{}, Violations: []string{}, Missing: []string{}, Settings: []Measured{}, Zones: []Zone{},
 	}
 	if d.Dose >= 0 {
 		r.Doses = d.Sweep.Factors[d.Dose].Path
-		r.DoseUnit = d.scale.Unit
+		r.DoseUnit = d.sweptFormat.Unit
 	}
 	for _, v := range trials {
 		if v.Verdict == run.Violation && !slices.Contains(r.Violations, v.Run) {
@@ -103,7 +103,7 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		r.LeftOut[i].N++
 	}
 	measure := func(s Setting) {
-		p := pointOf(d.Metric, s, trials)
+		p := newPoint(d.Metric, s, trials)
 		if p.N == 0 {
 			r.Missing = append(r.Missing, d.Label(s))
 			return
@@ -116,12 +116,12 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		r.Settings = append(r.Settings, m)
 	}
 	for _, c := range d.Curves(trials) {
-		for _, s := range d.sortedByDose(c) {
+		for _, s := range d.sortedBySweptValue(c) {
 			measure(s)
 		}
 		for _, l := range d.Limits {
 			if points := d.Points(c, l.Metric, trials); d.Dose >= 0 && len(points) > 0 {
-				r.Zones = append(r.Zones, Zone{d.Label(c.Setting), d.Legend(c.Setting), d.crossing(l, points)})
+				r.Zones = append(r.Zones, Zone{d.Label(c.Setting), d.Legend(c.Setting), d.reportedThreshold(l, points)})
 			}
 		}
 	}
@@ -140,7 +140,7 @@ const (
 
 // reportedThreshold returns a limit's threshold as it is reported: the fitted value if the tested values on both sides
 // are close enough for a line, and otherwise only the range between them.
-func (d *Design) crossing(l Limit, points []Point) Crossing {
+func (d *Design) reportedThreshold(l Limit, points []Point) Crossing {
 	c := Cross(l, points)
 	if !c.Found {
 		return c
@@ -150,13 +150,13 @@ func (d *Design) crossing(l Limit, points []Point) Crossing {
 		maxFitRatio = maxFitRatioInSearch
 	}
 	a, b := c.bracket[0], c.bracket[1]
-	low, high := d.scale.value(a.Levels[d.Dose]), d.scale.value(b.Levels[d.Dose])
+	low, high := d.sweptFormat.parseValue(a.Levels[d.Dose]), d.sweptFormat.parseValue(b.Levels[d.Dose])
 	if c.jumps || high/low > maxFitRatio {
 		c.Between = true
 		c.Low = low
 		c.High = high
 		c.Dose = min(max(c.Dose, low), high)
-		c.Sure = l.sideIsCertain(a) && l.sideIsCertain(b)
+		c.Sure = l.isOutsideInterval(a) && l.isOutsideInterval(b)
 	}
 	return c
 }
@@ -166,7 +166,7 @@ func (d *Design) Narrow(z Zone) string {
 	if !z.Between || d.Sweep.Search {
 		return ""
 	}
-	switch mid := d.scale.value(d.scale.round(math.Sqrt(z.Low * z.High))); {
+	switch mid := d.sweptFormat.parseValue(d.sweptFormat.formatRounded(math.Sqrt(z.Low * z.High))); {
 	case mid <= z.Low || mid >= z.High:
 		return ""
 	case d.Sweep.Stairs > 0: // Stairs cannot be combined with a search.
@@ -177,7 +177,7 @@ func (d *Design) Narrow(z Zone) string {
 
 // Metrics returns the metrics to plot: the main metric, the metrics in the sweep's limits, throughput, p50 and p99.
 func (d *Design) Metrics() (out []Metric) {
-	all := d.goals()
+	all := d.requestedMetrics()
 	for _, name := range []string{"throughput", "p50", "p99"} {
 		all = append(all, Metric{
 			Query:    metric.Of(name, d.Metric.opKind(), metric.Period{}),
@@ -193,14 +193,14 @@ func (d *Design) Metrics() (out []Metric) {
 }
 
 // FormatDose formats a value of the swept field, the numeric field on the x axis.
-func (d *Design) FormatDose(v float64) string { return d.scale.print(v) }
+func (d *Design) FormatDose(v float64) string { return d.sweptFormat.print(v) }
 
 // sortedBySweptValue returns a curve's settings in ascending order of the swept value.
-func (d *Design) sortedByDose(c Curve) []Setting {
+func (d *Design) sortedBySweptValue(c Curve) []Setting {
 	out := slices.Clone(c.Doses)
 	if d.Dose >= 0 {
 		slices.SortStableFunc(out, func(a, b Setting) int {
-			return cmp.Compare(d.scale.value(a.Levels[d.Dose]), d.scale.value(b.Levels[d.Dose]))
+			return cmp.Compare(d.sweptFormat.parseValue(a.Levels[d.Dose]), d.sweptFormat.parseValue(b.Levels[d.Dose]))
 		})
 	}
 	return out
@@ -219,14 +219,14 @@ func withoutDigits(s string) string {
 // varied field.
 func (d *Design) WriteTables(dir string, trials []Trial) error {
 	var more []export.Column
-	var scales []*scale
+	var scales []*numberFormat
 	for i, f := range d.Sweep.Factors {
 		name := strings.NewReplacer(".", "_", "[", "_", "]", "").Replace(d.uniqueName(i, pathWithinFault))
 		levels := f.Levels
 		if i == d.Dose {
 			levels = levels[:1] // The first value determines the unit. A search adds values with the same unit.
 		}
-		sc, isNumber := scaleOf(levels)
+		sc, isNumber := findNumberFormat(levels)
 		if !isNumber {
 			more = append(more, export.Column{Name: name, Zero: ""})
 			scales = append(scales, nil)
@@ -249,7 +249,7 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 		m.Result.Run = cmp.Or(m.Result.Run, v.Run)
 		m.Result.Phases = v.Phases
 		if d.sharesCluster() {
-			m.Result.Diagnosis.Suspects = v.suspects(m.Result.Diagnosis.Suspects)
+			m.Result.Diagnosis.Suspects = v.ownSuspects(m.Result.Diagnosis.Suspects)
 		}
 		for i, level := range v.Levels {
 			switch {
@@ -258,7 +258,7 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 			case level == "":
 				m.Values = append(m.Values, (*float64)(nil))
 			default:
-				value := scales[i].value(level)
+				value := scales[i].parseValue(level)
 				m.Values = append(m.Values, &value)
 			}
 		}

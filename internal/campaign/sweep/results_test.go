@@ -53,7 +53,7 @@ func TestThresholdBetweenDistantValuesIsReportedAsRange(t *testing.T) {
 		}
 		var trials []Trial
 		for _, s := range slices.Concat(d.settings, d.settings) {
-			rate := tt.rate(d.scale.value(s.Levels[0]) / 1e6)
+			rate := tt.rate(d.sweptFormat.parseValue(s.Levels[0]) / 1e6)
 			trials = append(trials,
 				Trial{Setting: s, Phases: []run.Phase{{Name: "fault", Ops: map[string]run.Ops{"all": {Rate: rate}}}}})
 		}
@@ -66,7 +66,7 @@ func TestThresholdBetweenDistantValuesIsReportedAsRange(t *testing.T) {
 	}
 }
 
-func TestTableHasRunIDAndCulpritOfEachTrial(t *testing.T) {
+func TestCSVHasRunIDAndDiagnosedCauseOfEachTrial(t *testing.T) {
 	d, err := loadDiskDelayDesign(t, varyDelayPrefix+"[3ms, 30ms]\nstanding: true\n", 100)
 	if err != nil {
 		t.Fatal(err)
@@ -123,7 +123,7 @@ func TestRefusedOperationsCountAsTimeoutsInLatency(t *testing.T) {
 	if v, ok := p50.Of(trials[0]); ok {
 		t.Errorf("without the history, refusals have a latency of %v ns", v)
 	}
-	if err := (&Design{Metric: p50}).upgrade(fsys, trials); err != nil {
+	if err := (&Design{Metric: p50}).remeasureOldTrials(fsys, trials); err != nil {
 		t.Fatal(err)
 	}
 	if v, ok := p50.Of(trials[0]); !ok || v < 0.99e9 {

@@ -9,20 +9,20 @@ import (
 )
 
 // A numberFormat parses and formats the values of a varied numeric field, which all have the same unit.
-type scale struct {
+type numberFormat struct {
 	Unit  string // ns, bytes, bits_per_s, bytes_per_s, per_s, percent; "" for a count
 	parse func(string) (float64, error)
 	print func(float64) string
 }
 
 // numberFormats has a format for each kind of number that a scenario can contain.
-var scales = []scale{
+var numberFormats = []numberFormat{
 	{"", parseNumber, func(v float64) string { return strconv.FormatInt(int64(math.Round(v)), 10) }},
-	newScale("ns", quantity.ParseDuration, quantity.Duration),
-	newScale("bytes", quantity.ParseSize, quantity.Size),
-	newScale("bits_per_s", quantity.ParseBitRate, quantity.BitRate),
-	newScale("bytes_per_s", quantity.ParseByteRate, quantity.ByteRate),
-	newScale("percent", quantity.ParsePercent, quantity.Percent),
+	newNumberFormat("ns", quantity.ParseDuration, quantity.Duration),
+	newNumberFormat("bytes", quantity.ParseSize, quantity.Size),
+	newNumberFormat("bits_per_s", quantity.ParseBitRate, quantity.BitRate),
+	newNumberFormat("bytes_per_s", quantity.ParseByteRate, quantity.ByteRate),
+	newNumberFormat("percent", quantity.ParsePercent, quantity.Percent),
 	{
 		"per_s", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.PerS, err },
 		quantity.PerSecond,
@@ -42,8 +42,8 @@ func parseNumber(s string) (float64, error) {
 	return strconv.ParseFloat(s, 64)
 }
 
-func newScale[T ~int64 | ~float64](unit string, parse func(string) (T, error), print func(T) string) scale {
-	return scale{
+func newNumberFormat[T ~int64 | ~float64](unit string, parse func(string) (T, error), print func(T) string) numberFormat {
+	return numberFormat{
 		unit, func(s string) (float64, error) { v, err := parse(s); return float64(v), err },
 		func(v float64) string { return print(T(v)) },
 	}
@@ -51,24 +51,24 @@ func newScale[T ~int64 | ~float64](unit string, parse func(string) (T, error), p
 
 // findNumberFormat returns the first format that parses all the given values as positive numbers, and false if there is
 // none.
-func scaleOf(levels []string) (scale, bool) {
-	for _, sc := range scales {
+func findNumberFormat(levels []string) (numberFormat, bool) {
+	for _, sc := range numberFormats {
 		fits := true
 		for _, l := range levels {
 			v, err := sc.parse(l)
 			fits = fits && err == nil && v > 0
 		}
 		if fits {
-			sc.parse = cached(sc.parse)
+			sc.parse = cacheParser(sc.parse)
 			return sc, true
 		}
 	}
-	return scale{}, false
+	return numberFormat{}, false
 }
 
 // cacheParser returns parse with a cache of its results, because a search parses the same values again for every block
 // of trials.
-func cached(parse func(string) (float64, error)) func(string) (float64, error) {
+func cacheParser(parse func(string) (float64, error)) func(string) (float64, error) {
 	var known sync.Map
 	return func(level string) (float64, error) {
 		if v, ok := known.Load(level); ok {
@@ -83,13 +83,13 @@ func cached(parse func(string) (float64, error)) func(string) (float64, error) {
 }
 
 // formatRounded formats v as a field value, rounded to three significant digits.
-func (s scale) round(v float64) string {
+func (s numberFormat) formatRounded(v float64) string {
 	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
 	return s.print(short)
 }
 
 // parseValue parses a field value that [findNumberFormat] has accepted.
-func (s scale) value(level string) float64 {
+func (s numberFormat) parseValue(level string) float64 {
 	v, _ := s.parse(level)
 	return v
 }

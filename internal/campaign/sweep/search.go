@@ -20,10 +20,10 @@ func (d *Design) nextSearchSettings(before []Trial) (pending []Setting) {
 			continue
 		}
 		if d.Map {
-			pending = append(pending, d.searchBoundary(c, before)...)
+			pending = append(pending, d.nextBoundarySettings(c, before)...)
 		}
 		if len(d.Limits) > 0 {
-			pending = append(pending, slices.DeleteFunc(d.searchCurve(c, before), func(s Setting) bool {
+			pending = append(pending, slices.DeleteFunc(d.nextCurveSettings(c, before), func(s Setting) bool {
 				return slices.ContainsFunc(pending, s.equal)
 			})...)
 		}
@@ -32,10 +32,10 @@ func (d *Design) nextSearchSettings(before []Trial) (pending []Setting) {
 }
 
 // nextCurveSettings returns the settings of one curve that need another trial to locate the thresholds of the limits.
-func (d *Design) searchCurve(c Curve, before []Trial) (pending []Setting) {
+func (d *Design) nextCurveSettings(c Curve, before []Trial) (pending []Setting) {
 	add := func(settings []Setting, repeats int) {
 		for _, s := range settings {
-			if t := tallyOf(s, before); t.valid < repeats && t.invalid <= d.Sweep.Retries &&
+			if t := countTrialsOf(s, before); t.valid < repeats && t.invalid <= d.Sweep.Retries &&
 				!slices.ContainsFunc(pending, s.equal) {
 				pending = append(pending, s)
 			}
@@ -47,7 +47,7 @@ func (d *Design) searchCurve(c Curve, before []Trial) (pending []Setting) {
 		crossing := Cross(l, points)
 		add(d.informativeSettings(l, crossing, points), d.Sweep.Repeats.Most)
 		// Repeat the point, to distinguish an outlier from a curve that is not monotonic.
-		for _, p := range crossing.suspect {
+		for _, p := range crossing.pointsWithOutliers {
 			add([]Setting{p.Setting}, min(3, d.Sweep.Repeats.Most))
 		}
 	}
@@ -61,17 +61,17 @@ func (d *Design) informativeSettings(l Limit, c Crossing, points []Point) (out [
 	if c.Found {
 		a, b := c.bracket[0], c.bracket[1]
 		if ratio := b.Dose / a.Dose; ratio > maxBracketRatio || (c.jumps && ratio > maxBracketRatioAtJump) {
-			if s, dose := d.withDose(a.Setting, l.nextDose(c)); a.Dose < dose && dose < b.Dose {
+			if s, dose := d.withSweptValue(a.Setting, l.nextValueToTry(c)); a.Dose < dose && dose < b.Dose {
 				return []Setting{s}
 			}
 		}
 		if !c.jumps {
-			return d.flankingSettings(c, points)
+			return d.settingsAroundThreshold(c, points)
 		}
 	}
 	// There is no value to try in between, so repeat each point until it is clear on which side of the limit it lies.
 	for _, p := range c.bracket {
-		if !l.sideIsCertain(p) {
+		if !l.isOutsideInterval(p) {
 			out = append(out, p.Setting)
 		}
 	}
@@ -81,18 +81,18 @@ func (d *Design) informativeSettings(l Limit, c Crossing, points []Point) (out [
 // nextValueToTry returns a swept value between the two tested values that enclose a threshold. It aims at the point
 // where a line meets the limit, but stays so close to the middle that each step removes at least a third of the
 // logarithmic range, whatever the curve's shape.
-func (l Limit) nextDose(c Crossing) float64 {
+func (l Limit) nextValueToTry(c Crossing) float64 {
 	a, b := c.bracket[0].Dose, c.bracket[1].Dose
 	if l.Metric.MayBeZero() || c.UpTo || b/a <= maxBracketRatio {
 		return math.Sqrt(a * b)
 	}
 	third := math.Cbrt(b / a)
-	return min(max(l.fit(c.bracket).root(), a*third), b/third)
+	return min(max(l.fitLine(c.bracket).root(), a*third), b/third)
 }
 
 // settingsAroundThreshold returns a setting on each side of a threshold, or none if the threshold is precise enough or
 // has used up its trials.
-func (d *Design) flankingSettings(c Crossing, points []Point) (out []Setting) {
+func (d *Design) settingsAroundThreshold(c Crossing, points []Point) (out []Setting) {
 	flank := math.Sqrt(c.linearRange)
 	reuseRatio := math.Sqrt(flank) // An already tested value within this ratio of a wanted value is used in its place.
 	spent := 0
@@ -106,7 +106,7 @@ func (d *Design) flankingSettings(c Crossing, points []Point) (out []Setting) {
 		return nil
 	}
 	for _, want := range []float64{max(c.Dose/flank, points[0].Dose), min(c.Dose*flank, points[len(points)-1].Dose)} {
-		s, dose := d.withDose(points[0].Setting, want)
+		s, dose := d.withSweptValue(points[0].Setting, want)
 		if i := slices.IndexFunc(points, func(p Point) bool { return maxRatio(p.Dose, dose) <= reuseRatio }); i >= 0 {
 			s = points[i].Setting
 		}
@@ -122,8 +122,8 @@ func maxRatio(a, b float64) float64 { return max(a/b, b/a) }
 
 // withSweptValue returns a copy of base whose swept value is want, rounded to three digits. It also returns the rounded
 // value.
-func (d *Design) withDose(like Setting, want float64) (s Setting, dose float64) {
-	s.Levels = slices.Clone(like.Levels)
-	s.Levels[d.Dose] = d.scale.round(want)
-	return s, d.scale.value(s.Levels[d.Dose])
+func (d *Design) withSweptValue(base Setting, want float64) (s Setting, dose float64) {
+	s.Levels = slices.Clone(base.Levels)
+	s.Levels[d.Dose] = d.sweptFormat.formatRounded(want)
+	return s, d.sweptFormat.parseValue(s.Levels[d.Dose])
 }

@@ -21,7 +21,7 @@ const throughputLimits = "limits: [throughput(put) < 90% of baseline, throughput
 
 // withCurve returns a copy of the fake store whose slowdown is the given function of the added delay in milliseconds.
 func (w fakeStore) withCurve(slowdown func(ms float64) float64, d *Design) fakeStore {
-	w.slowdown = func(levels []string, _ int) float64 { return slowdown(d.scale.value(levels[0]) / 1e6) }
+	w.slowdown = func(levels []string, _ int) float64 { return slowdown(d.sweptFormat.parseValue(levels[0]) / 1e6) }
 	return w
 }
 
@@ -40,7 +40,7 @@ func findCrossings(
 
 // This test checks, with many seeds, that a search finds the added delays at which throughput falls by 10 % and by 50
 // %. The search may use an eighth of the runs that an equally precise grid needs.
-func TestSearchFindsTheThresholds(t *testing.T) {
+func TestSearchFindsDelaysAtWhichThroughputDropsBelowLimits(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -67,7 +67,7 @@ func TestSearchFindsTheThresholds(t *testing.T) {
 					runs += len(done)
 					for i, z := range d.Results(done, "").Zones {
 						crosses := func(a, b float64) bool {
-							return d.Limits[i].holds(1/slowdown(a/1e6)) != d.Limits[i].holds(1/slowdown(b/1e6))
+							return d.Limits[i].isMetBy(1/slowdown(a/1e6)) != d.Limits[i].isMetBy(1/slowdown(b/1e6))
 						}
 						if z.Found && crosses(z.Dose/1.1, z.Dose/0.9) {
 							near++
@@ -88,7 +88,7 @@ func TestSearchFindsTheThresholds(t *testing.T) {
 	}
 }
 
-func TestSearchContinuesWhenADoseIsAlwaysInconclusive(t *testing.T) {
+func TestSearchContinuesWhenOneValueIsAlwaysInconclusive(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nretries: 1\n"+
 		throughputLimits)
 	w := fakeStore{isInvalid: func(v Trial) bool { return !v.Control && v.Levels[0] != "1ms" && v.Levels[0] != "100ms" }}
@@ -99,16 +99,16 @@ func TestSearchContinuesWhenADoseIsAlwaysInconclusive(t *testing.T) {
 }
 
 // The metric at the lowest delay is so close to the limit that a few noisy trials can fall on the wrong side.
-func TestSearchRepeatsLowestDoseNearTheLimit(t *testing.T) {
+func TestSearchRepeatsLowestValueIfItsMetricIsNearTheLimit(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nrepeats: 2 to 8\nlimits: [throughput(put) < 90% of baseline]\n")
 	done := fakeStore{noise: 0.05, seed: 1}.withCurve(func(ms float64) float64 { return 1.11 + ms/1000 }, d).runSweep(t,
 		d)
-	if got := tallyOf(Setting{Levels: []string{"1ms"}}, done); got.valid < 3 {
+	if got := countTrialsOf(Setting{Levels: []string{"1ms"}}, done); got.valid < 3 {
 		t.Errorf("%d visits of the least dose, want more than the fewest", got.valid)
 	}
 }
 
-func TestCrossings(t *testing.T) {
+func TestThresholdIsFoundOnlyWhereTheMetricCrossesTheLimit(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		slowdown func(float64) float64
@@ -140,7 +140,7 @@ func TestCrossings(t *testing.T) {
 	}
 }
 
-func TestProgressLineShowsLimitMetricOnce(t *testing.T) {
+func TestProgressLineShowsMetricSharedByTwoLimitsOnce(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [8ms]\nuntil: p50(put) ±5%\n"+throughputLimits)
 	for _, v := range (fakeStore{}).withCurve(slowdowns["from the first on"], d).runSweep(t, d) {
 		if line := d.Line(v); !v.Control && strings.Count(line, "throughput(put) / baseline 0.5x") != 1 {

@@ -27,13 +27,13 @@ const stepSettleTime = time.Second
 
 // prepareLoadRamp returns an error if the sweep's other fields conflict with "stairs". Otherwise it replaces each
 // setting with one for each direction of the ramp; the highest load is tested only once.
-func (d *Design) prepareStairs() error {
+func (d *Design) prepareLoadRamp() error {
 	s := d.Sweep
 	if s.Stairs == 0 {
 		return nil
 	}
 	switch {
-	case d.Dose < 0 || s.Factors[d.Dose].Path != loadPath || d.scale.Unit != "per_s":
+	case d.Dose < 0 || s.Factors[d.Dose].Path != loadPath || d.sweptFormat.Unit != "per_s":
 		return s.TooMuch("stairs step through "+loadPath+", which must be the first numeric field",
 			"for example, "+loadPath+": [500/s, 1000/s, 2000/s]")
 	case s.Search || s.Standing || len(d.controls) > 0:
@@ -45,7 +45,7 @@ func (d *Design) prepareStairs() error {
 	for _, setting := range d.settings {
 		setting.Way = rampUp
 		both = append(both, setting)
-		if d.scale.value(setting.Levels[d.Dose]) < d.maxDose() {
+		if d.sweptFormat.parseValue(setting.Levels[d.Dose]) < d.maxSweptValue() {
 			setting.Way = rampDown
 			both = append(both, setting)
 		}
@@ -55,19 +55,19 @@ func (d *Design) prepareStairs() error {
 }
 
 // maxSweptValue returns the highest value that the sweep file lists for the swept field.
-func (d *Design) maxDose() (highest float64) {
+func (d *Design) maxSweptValue() (highest float64) {
 	for _, l := range d.Sweep.Factors[d.Dose].Levels {
-		highest = max(highest, d.scale.value(l))
+		highest = max(highest, d.sweptFormat.parseValue(l))
 	}
 	return highest
 }
 
 // newLoadRampJob returns a job that steps through all loads in one run. It measures those trials in next that differ
 // from the first only in load and direction.
-func (d *Design) stairsJob(next []Trial, version string) (Job, error) {
+func (d *Design) newLoadRampJob(next []Trial, version string) (Job, error) {
 	top := slices.Clone(next[0].Levels)
 	levels := slices.Clone(d.Sweep.Factors[d.Dose].Levels)
-	slices.SortFunc(levels, func(a, b string) int { return int(d.scale.value(a) - d.scale.value(b)) })
+	slices.SortFunc(levels, func(a, b string) int { return int(d.sweptFormat.parseValue(a) - d.sweptFormat.parseValue(b)) })
 	top[d.Dose] = levels[len(levels)-1]
 	steps := slices.Clone(levels)
 	for _, l := range slices.Backward(levels[:len(levels)-1]) {
@@ -90,14 +90,14 @@ func (d *Design) stairsJob(next []Trial, version string) (Job, error) {
 		if i == 0 {
 			from = 0 // The warm-up runs at the first step's load.
 		}
-		j.Plan.Load.Thin = append(j.Plan.Load.Thin, plan.Thin{At: from, To: d.scale.value(level) / d.maxDose()})
+		j.Plan.Load.Thin = append(j.Plan.Load.Thin, plan.Thin{At: from, To: d.sweptFormat.parseValue(level) / d.maxSweptValue()})
 		way := rampUp
 		if i >= len(levels) {
 			way = rampDown
 		}
 		for _, v := range next {
 			if v.Way == way && v.Levels[d.Dose] == level &&
-				slices.Equal(d.levelsWithoutDose(v.Setting), d.levelsWithoutDose(next[0].Setting)) {
+				slices.Equal(d.levelsWithoutSweptValue(v.Setting), d.levelsWithoutSweptValue(next[0].Setting)) {
 				j.Trials = append(j.Trials, v)
 				j.timeSlices = append(j.timeSlices, timeSlice{
 					start: int64(at + stepSettleTime), end: int64(at + d.Sweep.Stairs),

@@ -10,7 +10,7 @@ import (
 	"brownout/scenarios"
 )
 
-func TestStairsRampLoadUpAndDown(t *testing.T) {
+func TestLoadRampStepsUpAndThenDownInOneRun(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
 	text := "version: 1\nname: knee\ntimeline: {warmup: 2s}\nvary:\n  workload.load.rate: [400/s, 100/s, 200/s]\nstairs: 5s\nrepeats: 2\n"
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
@@ -72,7 +72,7 @@ func TestTrialsOnLongRunningClusterRunInSequence(t *testing.T) {
 	}
 	for _, f := range j.Plan.Faults {
 		i := slices.IndexFunc(j.timeSlices, func(one timeSlice) bool { return slices.Contains(one.faults, f.ID) })
-		if got := d.scale.print(f.Params.Float("add_ns")); got != j.Trials[i].Levels[0] ||
+		if got := d.sweptFormat.print(f.Params.Float("add_ns")); got != j.Trials[i].Levels[0] ||
 			int64(f.Start) != j.timeSlices[i].start {
 			t.Errorf("%s adds %s at %v in the turn of %v", f.ID, got, f.Start, j.Trials[i].Levels)
 		}

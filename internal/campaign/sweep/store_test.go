@@ -16,7 +16,7 @@ import (
 )
 
 // This test kills a sweep at ten random moments and restarts it each time.
-func TestSweepResumesAfterKillToTheSameTable(t *testing.T) {
+func TestKilledSweepResumesAndGivesTheSameResults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

@@ -27,8 +27,8 @@ type Crossing struct {
 	// Between is set if only a range is known. Low and High are then adjacent tested values, and Dose is a guess.
 	Between bool `json:"between,omitempty"`
 
-	suspect []Point // points that had outliers
-	bracket []Point // the points on both sides of the threshold, or the nearest end point if none was found
+	pointsWithOutliers []Point // points that had outliers
+	bracket            []Point // the points on both sides of the threshold, or the nearest end point if none was found
 	// whether the metric jumps between the two points around the threshold, so that no line can be fitted
 	jumps       bool
 	linearRange float64 // see [fittedLine.linearRange]; set only if a line was fitted
@@ -40,27 +40,27 @@ func Cross(l Limit, points []Point) Crossing {
 	if !l.Metric.MayBeZero() {
 		l.noise = estimateNoise(points)
 	}
-	c := l.cross(kept)
+	c := l.findThreshold(kept)
 	c.Runs = countTrials(points)
 	c.Outliers = countTrials(points) - countTrials(kept)
-	c.suspect = suspect
+	c.pointsWithOutliers = suspect
 	return c
 }
 
 // findThreshold finds the threshold on a curve without outliers, whether the limit's condition holds above or below it.
-func (l Limit) cross(points []Point) Crossing {
-	c := l.crossRising(points)
-	if !c.Always || l.holds(points[len(points)-1].Mid) {
+func (l Limit) findThreshold(points []Point) Crossing {
+	c := l.findRisingThreshold(points)
+	if !c.Always || l.isMetBy(points[len(points)-1].Mid) {
 		return c
 	}
 	// The condition holds at low values only, as for a quota. Search again on the reciprocals of the swept values.
-	m := l.crossRising(mirrored(points))
+	m := l.findRisingThreshold(withReciprocalValues(points))
 	if !m.Found {
 		return c
 	}
 	m.Always = true
 	m.UpTo = true
-	m.bracket = mirrored(m.bracket)
+	m.bracket = withReciprocalValues(m.bracket)
 	m.Dose, m.Low, m.High = 1/m.Dose, 1/m.High, 1/m.Low
 	for i, dose := range m.Back {
 		m.Back[i] = 1 / dose
@@ -69,7 +69,7 @@ func (l Limit) cross(points []Point) Crossing {
 }
 
 // withReciprocalValues returns the points in reverse order, with each swept value replaced by its reciprocal.
-func mirrored(points []Point) (out []Point) {
+func withReciprocalValues(points []Point) (out []Point) {
 	for _, p := range slices.Backward(points) {
 		p.Dose = 1 / p.Dose
 		out = append(out, p)
@@ -78,11 +78,11 @@ func mirrored(points []Point) (out []Point) {
 }
 
 // findRisingThreshold finds the swept value above which the limit's condition holds.
-func (l Limit) crossRising(points []Point) Crossing {
+func (l Limit) findRisingThreshold(points []Point) Crossing {
 	c := Crossing{Limit: l.Text}
 	at := l.splitIndex(points)
 	for i, p := range points {
-		if i > at && !l.holds(p.Mid) && l.sideIsCertain(p) && slices.ContainsFunc(points[at:i], l.clearlyHolds) {
+		if i > at && !l.isMetBy(p.Mid) && l.isOutsideInterval(p) && slices.ContainsFunc(points[at:i], l.isClearlyMetAt) {
 			c.Back = append(c.Back, p.Dose)
 		}
 	}
@@ -93,19 +93,19 @@ func (l Limit) crossRising(points []Point) Crossing {
 		return c
 	}
 	a, b := c.bracket[0], c.bracket[1]
-	c.jumps = l.jumps(a.Mid, b.Mid)
+	c.jumps = l.isJump(a.Mid, b.Mid)
 	if c.jumps {
-		c.Dose, c.Low, c.High, c.Sure = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.sideIsCertain(a) &&
-			l.sideIsCertain(b)
+		c.Dose, c.Low, c.High, c.Sure = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.isOutsideInterval(a) &&
+			l.isOutsideInterval(b)
 		return c
 	}
 	minDose := points[0].Dose
 	maxDose := points[len(points)-1].Dose
-	line := l.lineNear(points, at)
-	low, high := line.interval()
+	line := l.fitLineNear(points, at)
+	low, high := line.rootInterval()
 	// The line is too flat for its noise, but points far from the limit still bound the threshold.
 	if low < minDose || high > maxDose {
-		below, above := l.doseBounds(points, at)
+		below, above := l.thresholdBounds(points, at)
 		low, high = max(low, below), min(high, above)
 	}
 	c.Dose, c.Low, c.High = line.root(), max(min(low, line.root()/minIntervalRatio),
@@ -117,11 +117,11 @@ func (l Limit) crossRising(points []Point) Crossing {
 
 // thresholdBounds returns the nearest swept values below and above a threshold at which the metric is on the expected
 // side of the limit by at least three standard errors. They are 0 and infinity if there is no such value.
-func (l Limit) doseBounds(points []Point, at int) (below, above float64) {
+func (l Limit) thresholdBounds(points []Point, at int) (below, above float64) {
 	above = math.Inf(1)
 	for i, p := range points {
 		if l.noise == 0 || math.Log(maxRatio(p.Mid, l.Value)) < 3*l.noise/math.Sqrt(float64(p.N)) ||
-			l.holds(p.Mid) != (i >= at) {
+			l.isMetBy(p.Mid) != (i >= at) {
 			continue
 		}
 		if i < at {
@@ -141,11 +141,11 @@ const minIntervalRatio = 1.025
 // the limit, noise puts points on the wrong side, so it chooses the split that minimizes their weighted excess. The
 // split is no later than the first point that is clearly beyond the limit.
 func (l Limit) splitIndex(points []Point) (at int) {
-	first := slices.IndexFunc(points, func(p Point) bool { return l.holds(p.Mid) })
+	first := slices.IndexFunc(points, func(p Point) bool { return l.isMetBy(p.Mid) })
 	if first < 0 {
 		return len(points)
 	}
-	end := slices.IndexFunc(points, l.clearlyHolds)
+	end := slices.IndexFunc(points, l.isClearlyMetAt)
 	if end < 0 {
 		return first
 	}
@@ -156,8 +156,8 @@ func (l Limit) splitIndex(points []Point) (at int) {
 	minWrong := 0.0
 	for i := first; i < end; i++ {
 		p := points[i]
-		off := float64(p.N) * math.Abs(l.excess(p.Mid))
-		if !l.holds(p.Mid) {
+		off := float64(p.N) * math.Abs(l.relativeExcess(p.Mid))
+		if !l.isMetBy(p.Mid) {
 			off = -off
 		}
 		wrong += off
@@ -170,13 +170,15 @@ func (l Limit) splitIndex(points []Point) (at int) {
 }
 
 // isOutsideInterval reports whether the limit lies outside a point's confidence interval.
-func (l Limit) sideIsCertain(p Point) bool { return p.N > 1 && l.holds(p.Low) == l.holds(p.High) }
+func (l Limit) isOutsideInterval(p Point) bool {
+	return p.N > 1 && l.isMetBy(p.Low) == l.isMetBy(p.High)
+}
 
 // isClearlyMetAt reports whether the limit's condition holds at a point and noise cannot be the reason. A counted
 // event, such as an election, is never treated as noise.
-func (l Limit) clearlyHolds(p Point) bool {
-	return l.holds(p.Mid) &&
-		(l.sideIsCertain(p) || l.Metric.countsEvents() || maxRatio(p.Mid, l.Value) > maxSmoothRatio)
+func (l Limit) isClearlyMetAt(p Point) bool {
+	return l.isMetBy(p.Mid) &&
+		(l.isOutsideInterval(p) || l.Metric.countsEvents() || maxRatio(p.Mid, l.Value) > maxSmoothRatio)
 }
 
 // maxSmoothRatio is the largest ratio between the values of two points through which a line is fitted.
@@ -184,6 +186,6 @@ const maxSmoothRatio = 2
 
 // isJump reports whether no line can be fitted between two values of the metric, because they differ too much or the
 // metric may be 0.
-func (l Limit) jumps(a, b float64) bool {
+func (l Limit) isJump(a, b float64) bool {
 	return l.Metric.MayBeZero() || maxRatio(a, b) > maxSmoothRatio
 }

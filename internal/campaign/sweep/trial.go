@@ -56,7 +56,7 @@ func (v Trial) phase(name string) (run.Phase, bool) {
 
 // ownSuspects filters the suspected causes that the diagnosis found in a run with several trials. It returns those that
 // belong to this trial, because more than half of their duration lies in its fault phase.
-func (v Trial) suspects(all []run.Suspect) (own []run.Suspect) {
+func (v Trial) ownSuspects(all []run.Suspect) (own []run.Suspect) {
 	p, _ := v.phase("fault")
 	for _, s := range all {
 		if s.End > s.Onset && 2*(min(s.End, p.End)-max(s.Onset, p.Start)) > s.End-s.Onset {

@@ -91,7 +91,7 @@ func (t timeSlice) withOwnFaults(src metric.Source) metric.Source {
 
 // incompleteValueNotes returns notes on the valid trials in which the main metric or a limit's metric has no value, or
 // only bounds.
-func (d *Design) notes(trials []Trial) (notes []string) {
+func (d *Design) incompleteValueNotes(trials []Trial) (notes []string) {
 	trials = slices.DeleteFunc(slices.Clone(trials), func(v Trial) bool {
 		return v.Excluded != "" || v.Control || v.Values == nil
 	})
@@ -109,7 +109,7 @@ func (d *Design) notes(trials []Trial) (notes []string) {
 			notes = append(notes, note)
 		}
 	}
-	for _, f := range d.goals() {
+	for _, f := range d.requestedMetrics() {
 		add(f.String(), f.whyMissing)
 		add(f.String(), f.whyLowerBound)
 	}
@@ -139,7 +139,7 @@ func (f Metric) whyLowerBound(v Trial) string {
 
 func (l Limit) whyUndecided(v Trial) string {
 	low, high := v.Values[l.Metric.Query.String()].Bounds()
-	if l.Metric.Relative || l.holds(low) == l.holds(high) {
+	if l.Metric.Relative || l.isMetBy(low) == l.isMetBy(high) {
 		return ""
 	}
 	return "the true value may be on either side of the limit"

@@ -27,7 +27,7 @@ func TestEveryKindOfMetricIsMeasuredAndStored(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.Limits = append(d.Limits, limitOf(text, c))
+		d.Limits = append(d.Limits, newLimit(text, c))
 	}
 	j, err := d.Job([]Trial{{Setting: d.settings[0]}}, "test")
 	if err != nil {
@@ -43,7 +43,7 @@ func TestEveryKindOfMetricIsMeasuredAndStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, l := range d.Limits {
-		if v, ok := l.Metric.Of(stored); !ok || !l.holds(v) {
+		if v, ok := l.Metric.Of(stored); !ok || !l.isMetBy(v) {
 			t.Errorf("%s: %v, %v", l.Text, v, ok)
 		}
 	}
@@ -67,12 +67,12 @@ func TestMissingAndBoundedValuesAreReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := limitOf(c.String(), c)
+	l := newLimit(c.String(), c)
 	var trials []Trial
 	for _, m := range []metric.Measurement{{}, {Value: 2e9, Low: 2e9, AtLeast: true}, {Problem: "not healed"}} {
 		trials = append(trials, Trial{Values: map[string]metric.Measurement{c.Query.String(): m}})
 	}
-	notes := (&Design{Metric: l.Metric, Limits: []Limit{l}}).notes(trials)
+	notes := (&Design{Metric: l.Metric, Limits: []Limit{l}}).incompleteValueNotes(trials)
 	want := []string{"1 of 3 trials: no value: not healed", "1 of 3 trials: the run ended first", "either side"}
 	if !slices.EqualFunc(notes, want, strings.Contains) {
 		t.Errorf("%q, want %q", notes, want)
