@@ -22,10 +22,10 @@ func TestRelativeThroughputCorrectsForRandomArrivals(t *testing.T) {
 		due        int64
 		done, want float64
 	}{
-		{"all are served", open, 88, 88, 1},
+		{"all arrivals are served", open, 88, 88, 1},
 		{"saturated", open, 88, 40, 0.4},
-		{"saturated, and more arrive", open, 115, 40, 0.4},
-		{"too few for chance", open, 30, 30, 0.3},
+		{"saturated with more arrivals than planned", open, 115, 40, 0.4},
+		{"too few arrivals for random variation", open, 30, 30, 0.3},
 		{"none", open, 0, 0, 0},
 		{"a closed loop", plan.Load{Closed: true, Mix: mix}, 88, 88, 0.8},
 		{"retries", plan.Load{Rate: 200, Mix: mix, Retries: 1}, 88, 88, 0.8},

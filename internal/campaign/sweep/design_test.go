@@ -205,33 +205,33 @@ func TestInvalidSweepFileErrorsGivePosition(t *testing.T) {
 		{"no such fault", "vary:\n  timeline.faults[1].disk.delay.add: [1ms]\n", ":12:3  timeline.faults[1] does not exist"},
 		{"a wrong unit", "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 10MiB]\n", `:12:44  "10MiB" is not a duration`},
 		{
-			"too many", "vary:\n  target.nodes: [1, 3, 5, 7, 9]\n  workload.load.rate: [1/s, 2/s, 3/s, 4/s, 5/s, " +
+			"too many runs", "vary:\n  target.nodes: [1, 3, 5, 7, 9]\n  workload.load.rate: [1/s, 2/s, 3/s, 4/s, 5/s, " +
 				"6/s]\nrepeats: 100\n",
 			":12:3  30 settings, each repeated up to 100 times, need 3000 runs and 16.7 h; the limit is 2000 runs",
 		},
-		{"twice", "vary:\n  target.nodes: [3, 3]\n", ":12:21  3 is listed twice"},
-		{"no list", "vary:\n  target.nodes: 3\n", ":12:17  target.nodes needs a list of values"},
-		{"no such figure", varyThreeDelays + "until: pp(put) ±5%\n", ":13:8  "},
-		{"no precision", varyThreeDelays + "until: p50(put)\n", ":13:8  until needs the width of the confidence interval"},
+		{"a value listed twice", "vary:\n  target.nodes: [3, 3]\n", ":12:21  3 is listed twice"},
+		{"a single value instead of a list", "vary:\n  target.nodes: 3\n", ":12:17  target.nodes needs a list of values"},
+		{"unknown metric", varyThreeDelays + "until: pp(put) ±5%\n", ":13:8  "},
+		{"until without a precision", varyThreeDelays + "until: p50(put)\n", ":13:8  until needs the width of the confidence interval"},
 		{
-			"recovery on one cluster", varyThreeDelays + "limits: [time_to_recover(disk.delay) < 3s]\nstanding: true\n",
+			"recovery time on a shared cluster", varyThreeDelays + "limits: [time_to_recover(disk.delay) < 3s]\nstanding: true\n",
 			":13:10  trials on one cluster",
 		},
-		{"nothing to look for", varyThreeDelays + "search: true\n", "search needs a numeric field and at least one limit"},
+		{"search without a limit", varyThreeDelays + "search: true\n", "search needs a numeric field and at least one limit"},
 		{
-			"nodes of a cluster that stands", "vary: {target.nodes: [3, 5]}\nstanding: true\n",
+			"node count varied on a long-running cluster", "vary: {target.nodes: [3, 5]}\nstanding: true\n",
 			"target.nodes cannot change on a running cluster",
 		},
 		{
 			"a rest that is too short", varyThreeDelays + "standing: true\nrest: 500ms\n",
 			"rest: 500ms needs standing: true and must be at least 1s",
 		},
-		{"a rest of clusters that end", varyThreeDelays + "rest: 2s\n", "rest: 2s needs standing: true"},
+		{"rest without a long-running cluster", varyThreeDelays + "rest: 2s\n", "rest: 2s needs standing: true"},
 		{"repeats", varyThreeDelays + "repeats: 5 to 3\n", ":13:10  5 to 3 runs is out of range"},
 		{"another kind of fault", "vary:\n  timeline.faults[0].net.delay.add: [1ms]\n", ":12:3  timeline.faults[0] is disk.delay, not net.delay"},
-		{"a figure of no operation", varyThreeDelays + "until: p50(cas) ±5%\n", ":13:8  the workload has no cas"},
-		{"a limit of no operation", varyThreeDelays + "limits: [p50(cas) > 2x baseline]\n", ":13:10  the workload has no cas"},
-		{"wrong together", "vary:\n  target.nodes: [5, 3]\n  timeline.faults[0].disk.delay.on: [n5]\n", "13:38  there is no n5: the cluster has 3 nodes"},
+		{"a metric of an operation that the workload lacks", varyThreeDelays + "until: p50(cas) ±5%\n", ":13:8  the workload has no cas"},
+		{"a limit on an operation that the workload lacks", varyThreeDelays + "limits: [p50(cas) > 2x baseline]\n", ":13:10  the workload has no cas"},
+		{"values that are invalid in combination", "vary:\n  target.nodes: [5, 3]\n  timeline.faults[0].disk.delay.on: [n5]\n", "13:38  there is no n5: the cluster has 3 nodes"},
 		{"a misspelt field", varyThreeDelays + "repeat: 3\n", `unknown field "repeat"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 // A fault-free control must differ from the runs that it is compared with only in having no fault.
 func TestFaultFreeControlRunUsesSameDiskTypeAsFaultyRuns(t *testing.T) {
 	for _, tt := range []struct{ name, vary, want string }{
-		{"faults of disks", "timeline.faults[0].disk.delay.add: [1ms, 10ms]", plan.DiskSlowFS},
-		{"as the scenario says", "timeline.faults[0].disk.delay.add: [1ms, 10ms]\n  target.disk: [plain]", plan.DiskPlain},
+		{"disk faults with the default disk", "timeline.faults[0].disk.delay.add: [1ms, 10ms]", plan.DiskSlowFS},
+		{"the disk type is set explicitly", "timeline.faults[0].disk.delay.add: [1ms, 10ms]\n  target.disk: [plain]", plan.DiskPlain},
 	} {
 		d := mustDesign(t, "vary:\n  "+tt.vary+"\nrepeats: 1\n")
 		for _, v := range d.Next(nil) {
@@ -84,8 +84,8 @@ func TestReadOnlyRunsAreValidTrials(t *testing.T) {
 		bit    run.Bit
 		want   string
 	}{
-		{"reads alone", ops(10, 10), run.BitYes, ""},
-		{"its fault did not bite", ops(10, 10), run.BitNo, "net.delay was not verified"},
+		{"only reads", ops(10, 10), run.BitYes, ""},
+		{"the fault was not verified", ops(10, 10), run.BitNo, "net.delay was not verified"},
 		{"no read was answered", ops(0, 10), run.BitYes, "nothing observed"},
 		{"all writes were refused", ops(10, 20), run.BitYes, "nothing observed"},
 	} {

@@ -50,7 +50,7 @@ func TestMergeAcrossHostsAllowsOnlyMetricsRelativeToBaseline(t *testing.T) {
 	}{
 		{"one host", absolute, "a", 1, "", ""},
 		{"ratios of two hosts", relative, "b", 3, "", "2 hosts; p50(put) in baseline is "},
-		{"figures of two hosts", absolute, "b", 3, "only its ratio to each host's baseline", "times the first)"},
+		{"absolute values of two hosts", absolute, "b", 3, "only its ratio to each host's baseline", "times the first)"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()

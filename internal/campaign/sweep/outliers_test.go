@@ -10,10 +10,10 @@ func TestOutlierFilterDropsIsolatedTrialsAndKeepsRealChanges(t *testing.T) {
 		outliers, doubts int
 	}{
 		{"a cliff", [][]float64{{1}, {1}, {0.99}, {0.1}, {0.01}}, 0, 0},
-		{"one of three", [][]float64{{1}, {1, 0.5, 0.98}, {0.4}}, 1, 1},
-		{"alone at its dose", [][]float64{{1}, {1}, {0.5}, {0.98}, {0.95}, {0.4}}, 1, 1},
-		{"a dip that is confirmed", [][]float64{{1}, {1}, {0.5, 0.51}, {0.98}, {0.95}}, 0, 0},
-		{"two that differ", [][]float64{{1, 0.5}, {0.3}}, 0, 1},
+		{"one outlier among three trials of a value", [][]float64{{1}, {1, 0.5, 0.98}, {0.4}}, 1, 1},
+		{"an outlier that is the only trial of its value", [][]float64{{1}, {1}, {0.5}, {0.98}, {0.95}, {0.4}}, 1, 1},
+		{"a dip that two trials confirm", [][]float64{{1}, {1}, {0.5, 0.51}, {0.98}, {0.95}}, 0, 0},
+		{"two trials of one value that disagree", [][]float64{{1, 0.5}, {0.3}}, 0, 1},
 		{"a noisy curve", [][]float64{{1, 1.2, 0.85}, {0.9, 0.75, 1.05}, {0.5, 0.6, 0.42}}, 0, 0},
 	} {
 		var points []Point

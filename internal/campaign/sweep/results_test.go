@@ -42,7 +42,7 @@ func TestThresholdBetweenDistantValuesIsReportedAsRange(t *testing.T) {
 		rate         func(ms float64) float64
 		low, high    float64 // expected range; both 0 if a fitted line is expected instead
 	}{
-		{"a leap", "[3ms, 10ms, 30ms]", func(ms float64) float64 { return min(100, 1000/ms) }, 10e6, 30e6},
+		{"a sudden drop", "[3ms, 10ms, 30ms]", func(ms float64) float64 { return min(100, 1000/ms) }, 10e6, 30e6},
 		{"a gentle slope", "[3ms, 10ms, 30ms]", func(ms float64) float64 { return 100 - ms/2 }, 10e6, 30e6},
 		{"less is worse", "[3ms, 10ms, 30ms]", func(ms float64) float64 { return 70 + ms }, 10e6, 30e6},
 		{"values near the limit", "[18ms, 19ms, 21ms, 22ms]", func(ms float64) float64 { return 100 - ms/2 }, 0, 0},

@@ -9,12 +9,12 @@ import (
 // slowdowns are typical response curves of stores. Each maps an added delay in milliseconds to the factor by which
 // writes slow down.
 var slowdowns = map[string]func(ms float64) float64{
-	"from the first on": func(ms float64) float64 { return 1 + ms/8 },
-	"a threshold":       func(ms float64) float64 { return 1 + math.Max(0, ms-6)/10 },
-	"a cliff":           func(ms float64) float64 { return 1 + 30/(1+math.Exp(-(ms-25)*1.5)) },
-	"an open load":      func(ms float64) float64 { return math.Pow(1+math.Pow(ms/12, 12), 1.0/12) },
-	"less is worse":     func(ms float64) float64 { return math.Max(1, 20/ms) },
-	"slowly":            func(ms float64) float64 { return math.Pow(1+ms/3, 0.7) },
+	"from the first on":                func(ms float64) float64 { return 1 + ms/8 },
+	"a threshold":                      func(ms float64) float64 { return 1 + math.Max(0, ms-6)/10 },
+	"a cliff":                          func(ms float64) float64 { return 1 + 30/(1+math.Exp(-(ms-25)*1.5)) },
+	"an open-loop load that saturates": func(ms float64) float64 { return math.Pow(1+math.Pow(ms/12, 12), 1.0/12) },
+	"less is worse":                    func(ms float64) float64 { return math.Max(1, 20/ms) },
+	"sublinear growth":                 func(ms float64) float64 { return math.Pow(1+ms/3, 0.7) },
 }
 
 const throughputLimits = "limits: [throughput(put) < 90% of baseline, throughput(put) < 50% of baseline]\n"
@@ -52,7 +52,7 @@ func TestSearchFindsDelaysAtWhichThroughputDropsBelowLimits(t *testing.T) {
 		grid int
 	}{
 		{"noise", "100us, 3ms, 100ms", "2 to 10", fakeStore{noise: 0.03}, 610},
-		{"few visits", "200us, 10ms, 100ms", "1 to 3", fakeStore{noise: 0.01}, 280},
+		{"few trials", "200us, 10ms, 100ms", "1 to 3", fakeStore{noise: 0.01}, 280},
 		{"stalls", "200us, 10ms, 100ms", "1 to 5", fakeStore{noise: 0.01, stallRate: 0.05}, 400},
 	} {
 		d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: ["+tt.doses+"]\nsearch: true\nrepeats: "+
@@ -115,21 +115,21 @@ func TestThresholdIsFoundOnlyWhereTheMetricCrossesTheLimit(t *testing.T) {
 		limit    string
 		check    func(Crossing) bool
 	}{
-		{"nowhere", func(float64) float64 { return 1 }, "throughput(put) < 50% of baseline", func(c Crossing) bool { return !c.Found && !c.Always }},
-		{"everywhere", func(float64) float64 { return 9 }, "throughput(put) < 50% of baseline", func(c Crossing) bool { return !c.Found && c.Always }},
+		{"the limit is never met", func(float64) float64 { return 1 }, "throughput(put) < 50% of baseline", func(c Crossing) bool { return !c.Found && !c.Always }},
+		{"the limit is always met", func(float64) float64 { return 9 }, "throughput(put) < 50% of baseline", func(c Crossing) bool { return !c.Found && c.Always }},
 		{
-			"a curve that turns back",
+			"a curve that is not monotonic",
 			func(ms float64) float64 { return 1 + 8*math.Exp(-math.Pow(math.Log(ms/10), 2)) },
 			"throughput(put) < 50% of baseline",
 			func(c Crossing) bool { return c.Found && c.Sure && len(c.Back) > 0 && c.Back[0] > 20e6 },
 		},
 		{
-			"response times rise", func(ms float64) float64 { return 1 + ms }, "p50(put) > 4x baseline",
+			"a latency limit relative to the baseline", func(ms float64) float64 { return 1 + ms }, "p50(put) > 4x baseline",
 			func(c Crossing) bool {
 				return c.Found && c.Dose > 2.7e6 && c.Dose < 3.3e6 && c.Low <= c.Dose && c.Dose <= c.High
 			},
 		},
-		{"in time", func(ms float64) float64 { return 1 + ms }, "p50(put) > 4ms", func(c Crossing) bool { return c.Found && c.Dose > 2.7e6 && c.Dose < 3.3e6 }},
+		{"an absolute latency limit", func(ms float64) float64 { return 1 + ms }, "p50(put) > 4ms", func(c Crossing) bool { return c.Found && c.Dose > 2.7e6 && c.Dose < 3.3e6 }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			more := "vary:\n  timeline.faults[0].disk.delay.add: [100us, 300us, 1ms, 2ms, 5ms, 10ms, 30ms, 100ms, 300ms]\nrepeats: 5\nlimits: ['" + tt.limit + "']\n"
