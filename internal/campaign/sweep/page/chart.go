@@ -9,7 +9,7 @@ import (
 )
 
 // newMetricChart returns the chart of a metric in the units that its axes name, and false if no trial has the metric.
-func chartOf(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r sweep.Results) (plot.Chart, bool) {
+func newMetricChart(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r sweep.Results) (plot.Chart, bool) {
 	var c plot.Chart
 	xName, category := d.Categories()
 	if d.Dose >= 0 {
@@ -58,7 +58,7 @@ func chartOf(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r sweep.Resu
 			if z.Limit != limit.Text || !z.Found {
 				continue
 			}
-			where := "at " + d.FormatDose(round(z.Dose))
+			where := "at " + d.FormatDose(roundToThreeDigits(z.Dose))
 			if z.Between {
 				where = formatRange(d, z)
 			}

@@ -10,12 +10,12 @@ import (
 )
 
 // stabilityMapFile is the name of the stability map's chart in [FiguresDir], without an extension.
-const mapFile = "stability-map"
+const stabilityMapFile = "stability-map"
 
 // newStabilityChart returns the chart of the stability map: a column for each triggering fault, a mark at each trial's
 // load, and a line at the highest load from which the store recovered. It returns false if the sweep has no such
 // results.
-func mapOf(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
+func newStabilityChart(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 	c := plot.Chart{Title: "Recovery by trigger and load", X: "Trigger"}
 	if r.Map == nil {
 		return c, false

@@ -14,7 +14,7 @@ import (
 )
 
 // roundToThreeDigits rounds an estimated threshold to three significant digits.
-func round(v float64) float64 {
+func roundToThreeDigits(v float64) float64 {
 	if v <= 0 || math.IsInf(v, 0) {
 		return v
 	}

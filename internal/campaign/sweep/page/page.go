@@ -27,9 +27,9 @@ const (
 )
 
 //go:embed page.html
-var files embed.FS
+var templateFiles embed.FS
 
-var pageTemplate = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Format}).ParseFS(files,
+var pageTemplate = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Format}).ParseFS(templateFiles,
 	"page.html"))
 
 // Write writes the page, the charts and the methods paragraph into dir.
@@ -58,13 +58,13 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 		path := filepath.Join(dir, FiguresDir, name)
 		return errors.Join(run.WriteFile(path+".svg", []byte(svg)), run.WriteFile(path+".pdf", pdf.Bytes()))
 	}
-	if chart, ok := mapOf(d, results); ok {
-		if err := draw(mapFile, chart); err != nil {
+	if chart, ok := newStabilityChart(d, results); ok {
+		if err := draw(stabilityMapFile, chart); err != nil {
 			return err
 		}
 	}
 	for _, f := range d.Metrics() {
-		if chart, ok := chartOf(d, f, trials, results); ok {
+		if chart, ok := newMetricChart(d, f, trials, results); ok {
 			if err := draw(fileName(f.String()), chart); err != nil {
 				return err
 			}
@@ -111,12 +111,12 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		case z.Between:
 			text += " begins " + formatRange(d, z)
 		case z.Found:
-			side := "holds from " + d.FormatDose(round(z.Dose))
+			side := "holds from " + d.FormatDose(roundToThreeDigits(z.Dose))
 			if z.UpTo {
-				side = "holds up to " + d.FormatDose(round(z.Dose))
+				side = "holds up to " + d.FormatDose(roundToThreeDigits(z.Dose))
 			}
 			text += fmt.Sprintf(" %s (95 %% CI %s to %s)",
-				side, d.FormatDose(round(z.Low)), d.FormatDose(round(z.High)))
+				side, d.FormatDose(roundToThreeDigits(z.Low)), d.FormatDose(roundToThreeDigits(z.High)))
 		case z.Always:
 			text += " holds even at the lowest value"
 		default:
@@ -141,14 +141,14 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 }
 
 // A trialRow is one trial in the page's table of runs.
-type row struct {
+type trialRow struct {
 	sweep.Trial
 	Legend, Link, Value string
 }
 
-func trialRows(dir string, d *sweep.Design, trials []sweep.Trial) (out []row) {
+func trialRows(dir string, d *sweep.Design, trials []sweep.Trial) (out []trialRow) {
 	for _, v := range trials {
-		r := row{Trial: v, Legend: d.Legend(v.Setting)}
+		r := trialRow{Trial: v, Legend: d.Legend(v.Setting)}
 		if value, ok := d.Metric.Of(v); ok {
 			r.Value = sweep.Format(value, d.Metric.Unit())
 		}
@@ -157,6 +157,6 @@ func trialRows(dir string, d *sweep.Design, trials []sweep.Trial) (out []row) {
 		}
 		out = append(out, r)
 	}
-	slices.SortStableFunc(out, func(a, b row) int { return cmp.Compare(a.Block, b.Block) })
+	slices.SortStableFunc(out, func(a, b trialRow) int { return cmp.Compare(a.Block, b.Block) })
 	return out
 }

@@ -69,7 +69,7 @@ func writeSweepPage(t *testing.T, file string) string {
 	return dir
 }
 
-func TestPage(t *testing.T) {
+func TestPageShowsThresholdsAndWritesValidSVGAndPDFCharts(t *testing.T) {
 	dir := writeSweepPage(t, sweepFile)
 	b, err := os.ReadFile(filepath.Join(dir, File))
 	if err != nil {
@@ -110,7 +110,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-func TestExternalPagesInABrowser(t *testing.T) {
+func TestExternalSweepPagesRenderInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}
