@@ -203,7 +203,7 @@ func TestCrashPointsAreTestedWhileFileOperationsAreStillBeingRecorded(t *testing
 	})
 }
 
-func TestControlRunIsCancelledAtTheTimeLimit(t *testing.T) {
+func TestHungStartOnEmptiedDisksIsCancelledAtTheTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fakeTestbed{jobs: 3, blocksRun: hunt.Fault.Wipes}
 		r := m.runCrashtest(t, t.TempDir(), time.Minute, shard.Shard{})
