@@ -15,9 +15,10 @@ type Span struct{ Start, End int64 }
 
 func (s Span) contains(t int64) bool { return s.Start <= t && t < s.End }
 
-// A Breakdown shows in which stages the successful operations of one span spent their time.
+// A Breakdown shows in which stages the successful operations of one time span spent their time.
 type Breakdown struct {
-	Classes map[Class]Path    // a class is left out if no operation of it was traced
+	// mean critical path of reads and of writes; a class is left out if none of its operations was traced
+	Classes map[Class]Path
 	Quorum  map[string]Closed // how often each node completed the quorum, by node name
 }
 
@@ -28,15 +29,16 @@ type Path struct {
 	Stages  map[Step]float64
 }
 
-// A Step is a stage on one node.
+// A Step identifies a stage of a request on one node.
 //
-// Stage is a name as in a [Summary]. For network stages, in both directions, Node is the far end: the follower of a
-// leader, or the node of a client. For time in the client it is "client". Queueing behind the previous log entry is
-// attributed to what that entry waited for, and a late send during a stall of the node to that stall.
+// Stage is a stage name without node names, as in a [Summary]. For network stages, in both directions, Node is the far
+// end: the follower of a leader, or the node of a client. For time in the client, Node is "client". Queueing behind the
+// previous log entry is attributed to the stages that this entry waited for. If the client sent a request late while
+// the node was stalled, that delay is attributed to the stall.
 type Step struct{ Stage, Node string }
 
-// Closed describes how often a node completed the quorum in one span. A node completes the quorum if its
-// acknowledgement, or its own log write as the leader, is the last one that a commit waited for.
+// Closed describes how often a node completed the quorum in one time span. A node completes the quorum if its
+// acknowledgement, or its own log write as the leader, is the last event that a commit waited for.
 type Closed struct {
 	Share  float64 // fraction of the committed entries whose quorum the node completed, 0..1
 	Waited float64 // median time that the rest of the quorum waited for the node, in ns
@@ -116,8 +118,8 @@ func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map
 	})
 }
 
-// meanPath averages the critical paths of the operations at the given indexes of n.Ops. It skips operations that were
-// recorded only because they were slow.
+// meanCriticalPath averages the critical paths of the operations at the given indexes of n.Ops. It skips operations
+// that were recorded only because they were slow, since those would bias the mean.
 func (n *Notes) meanPath(ops []int) Path {
 	out := Path{Stages: map[Step]float64{}}
 	for _, i := range ops {
@@ -155,9 +157,9 @@ func (st Stage) step(s *Story, follower string) Step {
 	return p
 }
 
-// attributedStages returns a story's stages with queueing time attributed to its cause. Time in the proposal queue is
-// attributed as in [Notes.expandProposalQueue]. A client sends a request late when an earlier request has no response
-// yet, so the part of that delay in which the node was stalled is attributed to the stall.
+// attributedStages returns the stages of a request, with queueing time attributed to its cause. Time in the proposal
+// queue is attributed as in [Notes.expandProposalQueue]. A client sends a request late when an earlier request has no
+// response yet, so the part of that delay in which the node was stalled is attributed to the stall.
 func (n *Notes) attributedStages(s *Story) []Stage {
 	all := n.expandProposalQueue(s)
 	if len(all) == 0 || all[0].Name != "waits in the client" {
@@ -180,8 +182,8 @@ func (n *Notes) attributedStages(s *Story) []Stage {
 	return append(t.stages, all[1:]...)
 }
 
-// expandProposalQueue returns a story's stages with the proposal queue replaced by the stages of the previous log
-// entry. A Raft group replicates one entry at a time, so a queued request waits for that entry.
+// expandProposalQueue returns the stages of a request, with the time in the proposal queue replaced by the stages of
+// the previous log entry. A Raft group replicates one entry at a time, so a queued request waits for that entry.
 func (n *Notes) expandProposalQueue(s *Story) []Stage {
 	i := slices.IndexFunc(s.Stages, func(st Stage) bool { return st.Name == "proposal queue" })
 	if i < 0 {

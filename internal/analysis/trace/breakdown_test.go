@@ -12,9 +12,9 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// syntheticRun returns a run directory that has no record of faults. It holds total writes through n1, one per ms, each
-// in its own log entry. If change is not nil, it is called with each write's due time and may modify the write and its
-// records.
+// syntheticRun returns a run directory without fault events. It holds the given total number of writes through n1, one
+// per ms, each in its own log entry. If change is not nil, it is called with each write's scheduled start time and may
+// modify the write and its records.
 func syntheticRun(total int, change func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op)) fstest.MapFS {
 	files := fstest.MapFS{run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d,"value_bytes":8}}`+"\n", zero)}}
 	members := []string{"n1", "n2", "n3"}
@@ -79,7 +79,7 @@ func readHistoryTable(t testing.TB, files fstest.MapFS) *history.Table {
 	return table
 }
 
-// TestEachAgreesWithRead checks that no story loses stages at a boundary between the batches of Each.
+// Each processes operations in batches. No trace may lose stages at a boundary between two batches.
 func TestEachAgreesWithRead(t *testing.T) {
 	const total = 2*batchSize + 10
 	files := syntheticRun(total, nil)
@@ -112,8 +112,8 @@ func delayRecord(r *stagefile.Record, from int, us int64) {
 	}
 }
 
-// TestBreakdownsNameStageAndNode slows n2's disk by 300 µs from 200 ms on. The quorum then waits for n3 instead, so
-// clients see only that n3 is slightly slower than n2 was, unless n3's disk is slowed too.
+// The test slows n2's disk by 300 µs from 200 ms on. The quorum then waits for n3 instead, so clients see only that n3
+// is slightly slower than n2 was, unless n3's disk is slowed too.
 func TestBreakdownsNameStageAndNode(t *testing.T) {
 	before, slow := Span{0, 200e6}, Span{200e6, 400e6}
 	for _, tt := range []struct {

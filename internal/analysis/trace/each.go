@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	batchSize     = 5000       // number of operations that [Each] joins with their records at a time
+	batchSize     = 5000       // number of operations that [Each] matches with their trace records at a time
 	maxRecordSkew = int64(2e9) // how far out of time order a node may write its records, in ns
 )
 
-// Each calls visit with the story of every successful operation that a node recorded. It reads each file once, and its
+// Each calls visit with the trace of every successful operation that a node recorded. It reads each file once, and its
 // memory does not grow with the run. The error is [ErrNoNotes] if the run has no trace records.
 func Each(fsys fs.FS, visit func(*Story) error) error {
 	n, zero, err := open(fsys)
@@ -61,7 +61,7 @@ func Each(fsys fs.FS, visit func(*Story) error) error {
 	return cmp.Or(err, failed)
 }
 
-// visitBatch joins the operations in n.Ops with their records, and calls visit with each resulting story.
+// visitBatch matches the operations in n.Ops with their records, and calls visit with each resulting trace.
 func (n *Notes) visitBatch(windows []*recordWindow, zero int64, visit func(*Story) error) error {
 	from, to := int64(math.MaxInt64), int64(0)
 	for i := range n.Ops {
@@ -120,8 +120,8 @@ func newRecordWindow(records recordSource) (f *recordWindow, stop func()) {
 	return f, stop
 }
 
-// advance drops the records that ended before the host time from, and reads on until a record ends after to. Term
-// records are never dropped.
+// advance drops the records that ended before the host time from, and reads on until a record ends after the host time
+// to. Records of Raft terms are never dropped.
 func (f *recordWindow) advance(from, to int64) {
 	old := func(r recordWithHeader) bool { return r.Kind != stagefile.Term && slices.Max(r.T[:]) < from }
 	f.records = slices.DeleteFunc(f.records, old)

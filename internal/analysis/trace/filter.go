@@ -28,8 +28,8 @@ func (n *Notes) hash(op *history.Op) uint64 {
 	return stagefile.Hash(op.Key, value)
 }
 
-// neededRequests returns a filter for the request records that may belong to n.Ops. near is the time in which those
-// operations were in flight, plus a margin.
+// newRequestFilter returns a filter that accepts the request records that may belong to n.Ops. near is the time in
+// which those operations were in flight, plus a margin.
 func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near spanSet) {
 	const margin = 10e6 // in ns; covers the previous log entry and the slower followers
 	byHash := map[uint64]*callIntervals{}
@@ -60,8 +60,8 @@ func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near span
 	}, near
 }
 
-// neededEntries returns a filter for the records of the log entries that hold the requests found so far. The filter
-// also accepts the entry before each of them, because requests queue behind that entry.
+// newLogEntryFilter returns a filter that accepts the records of the log entries that hold the requests found so far.
+// The filter also accepts the entry before each of them, because requests queue behind that entry.
 func (n *Notes) neededEntries() func(*stagefile.Record) bool {
 	indexes := map[uint8][]uint64{}
 	for _, rs := range n.requestsByHash {

@@ -8,9 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
-// Live reads the trace records of one operation from a running cluster. op has monotonic host times and padded values.
-// due is its due time on the wall clock, and times in the result are relative to it. active holds the events of the
-// active faults.
+// Live reads the trace records of one operation from a running cluster. The times in op are on the host's monotonic
+// clock, and its values are already padded. due is the operation's scheduled start on the wall clock, and times in the
+// result are relative to it. active holds the events of the active faults.
 func Live(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Notes, error) {
 	n := &Notes{live: true}
 	zero := op.Due - 1 // keep Due nonzero, because a time of 0 means "not recorded"

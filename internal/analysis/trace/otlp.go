@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// A lane is a sequence of a story's stages that do not overlap in time. The critical path is the lane without a name.
+// A lane is a sequence of a request's stages that do not overlap in time, so that a trace viewer can draw them in one
+// row. The lane of the critical path has no name.
 type lane struct {
 	name   string
 	node   string
@@ -27,8 +28,8 @@ func (l lane) bounds() (start, end int64) {
 	return start, end
 }
 
-// lanes splits a story into lanes: first the critical path, then the stages of the leader's log and of each follower
-// that are not on the critical path. No stage is in two lanes.
+// splitIntoLanes splits the stages of a request into non-overlapping sequences: first the critical path, then the
+// stages of the leader's log and of each follower that are not on the critical path. No stage is in two lanes.
 func (s *Story) lanes() []lane {
 	out := []lane{{stages: s.Stages}}
 	addOffPathLane := func(name, node, prefix string, stages []Stage) {
@@ -112,9 +113,9 @@ func (o OTLP) Spans() (n int) {
 	return n
 }
 
-// NewOTLP returns one document with a trace for each story, rooted in the client's request. id names the run, and zero
-// is its wall-clock start. Work that outlasts the response, such as replication to a slow follower, is a separate tree
-// linked to the request, because viewers move spans that outlast their parents.
+// NewOTLP returns one OpenTelemetry document with a trace for each request, rooted in the client's call. id names the
+// run, and zero is its wall-clock start. Work that outlasts the response, such as replication to a slow follower, is a
+// separate tree linked to the request, because viewers move spans that outlast their parents.
 func NewOTLP(id string, zero time.Time, stories []*Story) OTLP {
 	text := func(k, v string) otlpAttribute { return otlpAttribute{k, otlpValue{String: &v}} }
 	number := func(k string, v int64) otlpAttribute {

@@ -9,7 +9,8 @@ type Perfetto struct {
 	Unit        string          `json:"displayTimeUnit"`
 }
 
-// A PerfettoEvent is a stage, or the name of a process or track.
+// A PerfettoEvent is one event of a Chrome trace: either a stage of a request, or metadata that names a process or
+// track.
 type PerfettoEvent struct {
 	Name  string         `json:"name"`
 	Phase string         `json:"ph"`
@@ -20,11 +21,12 @@ type PerfettoEvent struct {
 	Args  map[string]any `json:"args,omitempty"`
 }
 
-// maxLanes is an upper bound on the lanes of one story: the critical path, the leader's log and the followers.
+// maxLanes is an upper bound on the number of tracks that one request needs: for the critical path, the leader's log
+// and each follower.
 const maxLanes = 1 << 8
 
-// NewPerfetto returns one trace with a process for each node and a track for each lane of a story. The slices of a
-// track are sequential or nested, as viewers require.
+// NewPerfetto returns one Chrome trace with a process for each node, and a track for each [lane] of each request. The
+// slices of a track are sequential or nested, as viewers require.
 func NewPerfetto(stories []*Story) Perfetto {
 	p := Perfetto{TraceEvents: []PerfettoEvent{}, Unit: "ns"}
 	pids := map[string]int{}

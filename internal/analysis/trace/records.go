@@ -26,7 +26,8 @@ const recordFilePattern = "nodes/*/notes/stages.bin"
 // ErrNoNotes means that a run has no trace records.
 var ErrNoNotes = errors.New("this run has no trace records")
 
-// Notes holds the trace records of a sample of a run's operations. Times are in ns since the run's time zero.
+// Notes holds a sample of a run's operations, and the trace records that the nodes wrote about them. Times are in ns
+// since the run's time zero.
 type Notes struct {
 	Ops              []history.Op // sampled operations, in history order
 	Events           []run.Event
@@ -43,7 +44,7 @@ type Notes struct {
 	hostCPU          []cpuSample // samples of the host's CPU usage, in time order
 	zero             time.Time
 	zeroEstimated    bool // whether zero is only an estimate
-	// whether these are the records of one operation on a running cluster; see [Live]
+	// isLive is true if these are the records of one operation on a running cluster; see [Live].
 	live     bool
 	sharded  bool                           // whether there are several Raft groups
 	onRecord func(*node, *stagefile.Record) // if not nil, called once with every record that is read
@@ -55,13 +56,13 @@ type position struct {
 	index uint64
 }
 
-// An entry identifies a log entry on one leader.
+// A leaderEntry identifies a log entry in the log of one particular leader.
 type entry struct {
 	node string
 	position
 }
 
-// A node holds one node's records by kind. Each slice is sorted by the records' first timestamp.
+// A nodeRecords holds one node's trace records by kind. Each slice is sorted by the records' first timestamp.
 type node struct {
 	name           string
 	members        []string
@@ -102,7 +103,7 @@ type request struct {
 // entry returns the log entry that holds the request's command.
 func (r *request) entry() entry { return entry{r.node.name, position{r.Group, r.B}} }
 
-// Read reads the trace records of the operations that pick selects. If overview is set, it also reads the records that
+// Read reads the trace records of the operations that pick selects. If overview is true, it also reads the records that
 // [Notes.Summarize] needs.
 func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 	n, zero, err := open(fsys)
@@ -128,8 +129,8 @@ func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 	}
 }
 
-// open reads the events and the value padding, which are needed to interpret a run's trace records. It also returns the
-// host's monotonic time at the run's time zero.
+// openRun reads the events and the value padding, which are needed to interpret a run's trace records. It also returns
+// the host's monotonic time at the run's time zero.
 func open(fsys fs.FS) (n *Notes, zero int64, err error) {
 	n = &Notes{}
 	if n.Events, err = run.ReadEvents(fsys); err != nil {
@@ -220,7 +221,8 @@ func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
 	return n.collect(zero, fromFiles(fsys, files))
 }
 
-// A recordSource calls each with every trace record. The records have host times, and each may modify them.
+// A recordSource passes every trace record to its callback. The records have times on the host's monotonic clock, and
+// the callback may modify them.
 type recordSource func(each func(*stagefile.Header, *stagefile.Record)) error
 
 func fromFiles(fsys fs.FS, names []string) recordSource {
@@ -244,7 +246,8 @@ func fromFiles(fsys fs.FS, names []string) recordSource {
 // the chosen operations are kept.
 const keepAllStallsLimit = 10_000
 
-// collect keeps the records that belong to n.Ops, in two passes.
+// collectRecords keeps the records that belong to n.Ops. The first pass finds the requests, and the second pass finds
+// their log entries.
 func (n *Notes) collect(zero int64, records recordSource) error {
 	n.nodes = map[string]*node{}
 	n.requestsByHash = map[uint64][]request{}
@@ -312,7 +315,8 @@ func permissionError(fsys fs.FS) error {
 	return nil
 }
 
-// read calls each with the records from after zero, with their times made relative to zero.
+// scanRecords passes each record from after the host time zero to the callback, with the record's times made relative
+// to zero.
 func (n *Notes) read(records recordSource, zero int64, each func(*node, *stagefile.Record)) error {
 	var header *stagefile.Header
 	var nd *node
@@ -330,7 +334,7 @@ func (n *Notes) read(records recordSource, zero int64, each func(*node, *stagefi
 		}
 		for i, t := range r.T {
 			if t != 0 {
-				// clamp to 1, because 0 means "did not happen"; exact times before the run are not needed
+				// Clamp to 1, because 0 means "did not happen". Exact times before the run are not needed.
 				r.T[i] = max(t-zero, 1)
 			}
 		}
@@ -364,8 +368,8 @@ func (n *Notes) term(leader *node, at position, t int64) (term uint64) {
 	return term
 }
 
-// find returns the first record that began between from and until, covers the log position at, and satisfies match if
-// match is not nil. It returns nil if there is none.
+// findFirst returns the first record that began between from and until, covers the given log position, and satisfies
+// match if match is not nil. It returns nil if there is none.
 func find(
 	recs []stagefile.Record, at position, from, until int64, match func(*stagefile.Record) bool,
 ) *stagefile.Record {
@@ -378,7 +382,7 @@ func find(
 	return nil
 }
 
-// findLast returns the last record that began no later than until and covers the log position at, or nil if there is
+// findLast returns the last record that began no later than until and covers the given log position, or nil if there is
 // none.
 func findLast(recs []stagefile.Record, at position, until int64) *stagefile.Record {
 	for i := sort.Search(len(recs), func(i int) bool { return recs[i].T[0] > until }) - 1; i >= 0; i-- {
@@ -391,8 +395,8 @@ func findLast(recs []stagefile.Record, at position, until int64) *stagefile.Reco
 
 // request returns the request record of op from the node that responded to it, or nil if there is none.
 func (n *Notes) request(op *history.Op) *request {
-	// Concurrent reads of one key have the same hash, because a read has no value. Any of their records will do if it
-	// lies between the call and the return.
+	// Concurrent reads of one key have the same hash, because a read has no value. Any of their records is acceptable
+	// if it lies between the call and the return.
 	var best *request
 	all := n.requestsByHash[n.hash(op)]
 	for i := range all {

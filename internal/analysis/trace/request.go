@@ -8,8 +8,8 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// A Stage is one step of a request's critical path. The stages of a story are contiguous from the due time to the
-// response, so they sum to the latency.
+// A Stage is one step of a request's critical path. The stages of a request are contiguous from its scheduled start to
+// its response, so they sum to the latency.
 type Stage struct {
 	Name  string `json:"stage"`
 	Node  string `json:"node"` // node on which the stage ran, or "client"
@@ -23,7 +23,7 @@ const Unseen = "not seen"
 // Length returns the stage's duration in ns.
 func (s Stage) Length() int64 { return s.End - s.Start }
 
-// A Copy is the replication of a log entry to one follower.
+// A Copy describes the replication of a log entry to one follower.
 type Copy struct {
 	Node   string  `json:"node"`
 	Stages []Stage `json:"stages"`
@@ -33,19 +33,21 @@ type Copy struct {
 
 // A Story is the trace of one operation: its critical path and, for a write, the replication of its log entry.
 type Story struct {
-	Op      history.Op `json:"-"`
-	Node    string     `json:"node"`                   // node that responded
-	Shard   int        `json:"shard,omitempty"`        // shard whose log has the entry
-	Slow    bool       `json:"kept_as_slow,omitempty"` // recorded only because it was slow; not part of the random sample
-	Index   uint64     `json:"index,omitempty"`
-	Term    uint64     `json:"term,omitempty"`   // Raft term of the entry; 0 if unknown
-	Beside  int        `json:"beside,omitempty"` // number of other traced commands in the same entry
-	Stages  []Stage    `json:"stages"`
-	Log     []Stage    `json:"log,omitempty"` // the leader's log write, on the critical path or not
-	Copies  []Copy     `json:"copies,omitempty"`
-	Quorum  int        `json:"quorum,omitempty"`    // number of members that must have the entry
-	Commit  int64      `json:"commit_ns,omitempty"` // time at which the quorum had the entry
-	Applied []Stage    `json:"applied,omitempty"`
+	Op    history.Op `json:"-"`
+	Node  string     `json:"node"`            // node that responded
+	Shard int        `json:"shard,omitempty"` // shard whose Raft log has the entry
+	// Slow is true if the node recorded the request only because it was slow, so that it is not part of the random
+	// sample.
+	Slow    bool    `json:"kept_as_slow,omitempty"`
+	Index   uint64  `json:"index,omitempty"`
+	Term    uint64  `json:"term,omitempty"`   // Raft term of the entry; 0 if unknown
+	Beside  int     `json:"beside,omitempty"` // number of other traced commands in the same log entry
+	Stages  []Stage `json:"stages"`
+	Log     []Stage `json:"log,omitempty"` // stages of the leader's log write, whether on the critical path or not
+	Copies  []Copy  `json:"copies,omitempty"`
+	Quorum  int     `json:"quorum,omitempty"`    // number of members that must store the entry for a commit
+	Commit  int64   `json:"commit_ns,omitempty"` // time at which the quorum had the entry
+	Applied []Stage `json:"applied,omitempty"`
 }
 
 // Unexplained returns the part of the latency that no record covers, in ns.
@@ -58,7 +60,8 @@ func (s *Story) Unexplained() (sum int64) {
 	return sum
 }
 
-// Story returns the trace of an operation, or nil if no node recorded it: at high rates nodes record a sample.
+// Story returns the trace of an operation, or nil if no node recorded it. At high request rates, nodes record only a
+// sample.
 func (n *Notes) Story(op *history.Op) *Story {
 	r := n.request(op)
 	if r == nil {
@@ -108,10 +111,12 @@ func (n *Notes) addWriteThrough(s *Story, r *request, t *pathBuilder) {
 }
 
 // A pathBuilder appends stages to a request's critical path. A stage whose end is unknown is merged into the next stage
-// with a known end, and the result is named Unseen.
+// with a known end, and the merged stage is named [Unseen].
 type pathBuilder struct {
-	notes  *Notes // source of the stalls to split off each stage; if nil, stages are not split
+	notes *Notes // source of the stalls to split off each stage; if nil, stages are not split
+	// cursor is the time at which the next stage starts.
 	cursor int64
+	// hasGap is true if the end of the previous stage was unknown.
 	gap    bool
 	stages []Stage
 }
@@ -149,7 +154,8 @@ func (p *pathBuilder) add(name, node string, end int64) {
 		return
 	}
 	if k := len(p.stages) - 1; k >= 0 && p.stages[k].Name == name && p.stages[k].Node == node {
-		p.stages[k].End = end // merge, as when one stall spans several stages
+		// extend the previous stage, which happens for example when one stall spans several stages
+		p.stages[k].End = end
 	} else {
 		if p.stages == nil {
 			p.stages = make([]Stage, 0, 6)
@@ -303,7 +309,7 @@ func (n *Notes) replicationTo(leader *node, peer uint8, name string, at position
 		p.extendTo("raft takes it", name, stored.T[stagefile.StoreBegun])
 		p.appendStages("", n.storeStages(name, stored))
 	}
-	// The follower may timestamp its response only after the leader has read it.
+	// The follower's timestamp for its response can be later than the time at which the leader read that response.
 	p.extendTo("answer", name, earlier(received.T[stagefile.ReceiveAnswered], c.Acked))
 	p.extendTo("network to "+leader.name, leader.name, c.Acked)
 	c.Stages = p.nonEmptyStages("send")

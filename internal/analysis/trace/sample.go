@@ -11,9 +11,9 @@ import (
 	"brownout/internal/run"
 )
 
-// A run may have millions of operations, so only a few are examined: a random sample of each class and phase, and the
-// operations that a [Pick] selects. The history is read once to choose them, and the nodes' records are read twice to
-// find the matching ones, so memory does not grow with the run.
+// A run may have millions of operations, so only a few are examined: a random sample of the reads and writes in each
+// phase, and the operations that a [Pick] selects. The history is read once to choose them, and the nodes' records are
+// read twice to find the matching ones, so memory does not grow with the run.
 
 // Sample sizes, in operations. summarySampleTotal is divided among all classes and phases, each of which gets at least
 // minSampleSize. pickSampleSize is the initial sample for a [Pick].
@@ -34,7 +34,7 @@ func (c candidate) compare(o candidate) int {
 	return cmp.Or(cmp.Compare(c.rank, o.rank), cmp.Compare(c.seq, o.seq))
 }
 
-// A sample keeps the lowest-ranked of the candidates added to it, up to a limit.
+// An opSample keeps the lowest-ranked of the operations added to it, up to a limit.
 type sample struct {
 	limit   int
 	seen    int
@@ -79,22 +79,23 @@ func sampleRankOfID(id int64) uint64 {
 	return x ^ x>>31
 }
 
-// A group is the set of operations that one [Summary] covers: one class in one phase.
+// A summaryGroup identifies the operations that one [Summary] covers: the reads or the writes in one phase.
 type group struct {
 	class  Class
-	period int // index into Notes.rows, or into the spans passed to [Breakdowns]
+	period int // index into Notes.summaryRows, or into the spans passed to [Breakdowns]
 }
 
 // A selection holds the samples of operations that are examined.
 type selection struct {
-	groups  map[group]*sample // samples for [Notes.Summarize]
+	groups map[group]*sample // samples for [Notes.Summarize]
+	// picked is the sample of the operations that match the [Pick].
 	picked  *sample
-	slowest *sample // the slowest matching operations, kept in addition if picked is a random sample
+	slowest *sample // the slowest matching operations, which are kept in addition if picked is a random sample
 }
 
-// choose reads the history and fills n.Ops. It keeps up to picks operations that match pick: the slowest if
-// pick.Slowest is set, otherwise a random sample plus the slowest operations. If overview is set, it also keeps a
-// sample of each class and phase.
+// sampleOps reads the history and fills n.Ops. It keeps up to maxPicked operations that match pick: the slowest if
+// pick.Slowest is set, otherwise a random sample plus the slowest operations. If overview is true, it also keeps a
+// sample of the reads and writes in each phase.
 func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 	n.selection = selection{map[group]*sample{}, newSample(picks), newSample(initialPickCount(Pick{Slowest: 1}))}
 	n.setPeriods(math.MaxInt64)
@@ -161,7 +162,7 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 // eachOp calls f for each operation of a run's history. The operation is valid until f returns.
 func eachOp(fsys fs.FS, f func(*history.Op)) error {
 	called := false
-	// the spool is 5x faster to read than the history file
+	// Try the binary history first, because it is five times faster to read than the JSON history.
 	spoolErr := history.EachInFile(fsys, run.SpoolFile, func(op *history.Op) { called = true; f(op) })
 	if spoolErr == nil || called {
 		return spoolErr

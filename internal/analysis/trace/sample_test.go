@@ -16,8 +16,8 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// TestLongRunsAreSampled uses more operations than Read examines. The slowest operations must be exact, the summary
-// must be close to that of all operations, and the number of operations kept must be bounded.
+// The run has more operations than Read examines. The slowest operations must be exact, the summary must be close to
+// that of all operations, and the number of operations kept must be bounded.
 func TestLongRunsAreSampled(t *testing.T) {
 	const total, interval = 60_000, 1000 // interval is the time between two operations, in ns
 	rng := rand.New(rand.NewPCG(3, 4))
@@ -31,7 +31,7 @@ func TestLongRunsAreSampled(t *testing.T) {
 		ops = append(ops, op)
 		lines = append(history.AppendJSON(lines, &op), '\n')
 		r := stagefile.Record{Kind: stagefile.Request, A: stagefile.Hash(op.Key, "")}
-		if i%4 == 3 { // the node samples: it records every fourth request only if it is slow
+		if i%4 == 3 { // simulate the node's sampling: every fourth request is recorded only if it is slow
 			if opLatency(&op) < 4e5 {
 				continue
 			}

@@ -13,7 +13,7 @@ import (
 const (
 	minFsyncSlowdown  = 2.0 // minimum ratio of fsync latency to that in the baseline
 	minFsyncs         = 5   // minimum number of recorded fsyncs per node
-	saturatedCPUShare = 0.9 // fraction of the host's CPU time from which its CPUs count as saturated
+	saturatedCPUShare = 0.9 // fraction of the host's CPU time at or above which its CPUs count as saturated
 )
 
 // sharedDiskMessage returns a message if fsync became slow on all nodes at once, and "" otherwise. One node's disk

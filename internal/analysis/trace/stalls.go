@@ -17,7 +17,7 @@ const (
 	WaitsForGo  = "waits for Go's scheduler"
 )
 
-// stallNames maps the code of a [stagefile.Still] record to its stage name.
+// stallNames maps the reason code of a stall record ([stagefile.Still]) to its stage name.
 var stallNames = map[uint8]string{
 	stagefile.NoCPU: WaitsForCPU, stagefile.Stopped: Stopped,
 	stagefile.Collecting: Collecting, stagefile.Busy: WaitsForGo, throttledCode: Throttled,
@@ -40,7 +40,7 @@ func (nd *node) firstStallFrom(t int64) int {
 // stallsDuring returns how long the node was stalled during the named stage, as one Stage for each reason. Only the
 // lengths of the returned stages are meaningful, not their start times.
 func (n *Notes) stallsDuring(name, node string, start, end int64) (out []Stage) {
-	// a network stage ends when the receiver has read the message, so the receiver's stalls count
+	// A network stage ends when the receiver has read the message, so use the receiver's stalls.
 	if to, ok := strings.CutPrefix(name, "network to "); ok {
 		node = to
 	}

@@ -11,7 +11,7 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// A Class groups operations that take the same path.
+// A Class is a group of operations that take the same path through the store: reads or writes.
 type Class string
 
 // Classes of operation.
@@ -30,14 +30,14 @@ func ClassOf(k history.Kind) Class {
 	return Writes
 }
 
-// A Mean is a stage's mean duration over the operations around the median.
+// A Mean is the mean duration of one stage, over the operations whose latency is close to the median.
 type Mean struct {
 	Stage string  `json:"stage"`
 	NS    float64 `json:"mean_ns"`
 }
 
-// A Summary is the latency breakdown of one class in one phase. It averages only operations near the median, so that
-// the stages sum to the median latency.
+// A Summary is the latency breakdown of the reads or the writes in one phase. It averages only operations near the
+// median, so that the stages sum to the median latency.
 type Summary struct {
 	Class     Class   `json:"class"`
 	Phase     string  `json:"phase"`
@@ -54,7 +54,7 @@ type Summary struct {
 }
 
 // An Increase is the rise of the median latency over the baseline, by stage. Decreases are negative, so the stages sum
-// to the total. Queueing behind the previous log entry is attributed to what that entry waited for.
+// to the total. Queueing behind the previous log entry is attributed to the stages that this entry waited for.
 type Increase struct {
 	NS        float64 `json:"ns"`
 	Stages    []Mean  `json:"stages"`           // increase of each stage, largest first
@@ -74,8 +74,8 @@ const (
 	medianBandHigh = 0.60
 )
 
-// Summarize returns the breakdown of each class and phase. Each fault is a phase too, as in "fault f1 disk.delay",
-// together with its repetitions.
+// Summarize returns the latency breakdown of the reads and of the writes in each phase. Each fault, together with its
+// repetitions, also counts as a phase, with a name such as "fault f1 disk.delay".
 func (n *Notes) Summarize() []Summary {
 	var out []Summary
 	before := map[Class]Summary{}
@@ -263,7 +263,7 @@ func stageRank(stage string) int {
 	return len(stageOrder)
 }
 
-// genericName returns the stage's name without node names, so that the stages of different stories can be aggregated.
+// genericName returns the stage's name without node names, so that the stages of different requests can be aggregated.
 func (st Stage) genericName(s *Story) string {
 	if node, ok := strings.CutPrefix(st.Name, "network to "); ok && node == s.Node {
 		return "network from the client"
@@ -294,11 +294,11 @@ type Pick struct {
 	Op      int64  // operation number; negative for any
 	Slowest int    // how many of the slowest operations to select; 0 selects the median operation
 	Kind    string // kind of operation; "" for all
-	Phase   string // phase or fault ("f1", "disk.delay") in which the operation was due; "" for all
+	Phase   string // phase or fault ("f1", "disk.delay") in which the operation was scheduled to start; "" for all
 }
 
-// Select returns the stories that a pick selects, slowest first; without Op and Slowest, the one with the median
-// latency. [Read] must have been called with that pick.
+// Select returns the traces of the operations that p selects, slowest first. If p sets neither Op nor Slowest, it
+// returns the trace with the median latency. [Read] must have been called with the same p.
 func (n *Notes) Select(p Pick) []*Story {
 	ops := n.tracedOps(p)
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(opLatency(b), opLatency(a)) })
@@ -316,8 +316,8 @@ func (n *Notes) Select(p Pick) []*Story {
 	return out
 }
 
-// Fair returns the stories of an unbiased random sample, slowest first. [Read] must have been called with a pick that
-// sets neither Op nor Slowest.
+// Fair returns the traces of an unbiased random sample of the operations, slowest first. [Read] must have been called
+// with a [Pick] that sets neither Op nor Slowest.
 func (n *Notes) Fair() []*Story {
 	ops := n.tracedOps(Pick{Op: -1})
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(opLatency(b), opLatency(a)) })

@@ -10,8 +10,9 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// throttledCode is the code given to a [stagefile.Still] record if the node's CPU quota explains the stall. Nodes
-// cannot detect throttling themselves: they see only that they had no CPU or, on some kernels, that they did not run.
+// throttledCode is the reason code given to a stall record ([stagefile.Still]) if the node's CPU quota explains the
+// stall. Nodes cannot detect throttling themselves: they see only that they had no CPU or, on some kernels, that they
+// did not run.
 const throttledCode = 0x40
 
 // A cpuSample holds the host's cumulative busy and total CPU time at time t.
@@ -20,7 +21,7 @@ type cpuSample struct {
 	busy, total float64
 }
 
-// readTelemetry reads when nodes were throttled and how busy the host was, and marks the stalls.
+// readTelemetry reads when nodes were throttled and how busy the host was, and marks the stalls that throttling caused.
 func (n *Notes) readTelemetry(fsys fs.FS) error {
 	n.hostCPU = nil
 	n.throttled = map[string]spanSet{}
@@ -49,7 +50,7 @@ func (n *Notes) readTelemetry(fsys fs.FS) error {
 		}
 	})
 	n.markThrottled()
-	// a run that was killed may have a missing or truncated file
+	// A run that was killed may have a missing or truncated telemetry file.
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, run.ErrTruncated) {
 		return nil
 	}

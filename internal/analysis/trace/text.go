@@ -18,13 +18,14 @@ var labels = strings.NewReplacer(
 	Collecting, "GC pause", WaitsForGo, "Go scheduler wait",
 )
 
-// Label returns a stage's name for display. JSON, OTLP, Perfetto and exported tables have the name itself.
+// Label returns the name under which a stage is shown in text output. JSON, OTLP, Perfetto and exported tables use the
+// unchanged name.
 func Label(stage string) string { return labels.Replace(stage) }
 
 // barWidth is the width of a waterfall's bars, in characters.
 const barWidth = 40
 
-// Text prints a story as sentences and a waterfall.
+// Text prints the trace of a request as a description in sentences, followed by a waterfall chart.
 func (n *Notes) Text(w io.Writer, s *Story) error {
 	var b bytes.Buffer
 	op := &s.Op
@@ -218,7 +219,7 @@ func (n *Notes) narrateEntry(s *Story, addSentence func(string, ...any), took fu
 		d(took("apply queue")+decode+wait+took("apply")), d(decode), d(wait))
 }
 
-// waterfall draws one bar for each stage, on a time axis that runs from from to to.
+// drawWaterfall draws one bar for each stage, on a time axis that covers the interval [from, to].
 func waterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
 	nameWidth := 0
 	for _, s := range stages {

@@ -98,8 +98,7 @@ func formatStages(stages []Stage) string {
 	return strings.Join(out, ", ")
 }
 
-// TestStoryIncludesWriteThroughOnlyIfAwaited checks that a downstream write is on the critical path only if it finished
-// before the response.
+// A downstream write is on the critical path only if it finished before the response.
 func TestStoryIncludesWriteThroughOnlyIfAwaited(t *testing.T) {
 	for _, tt := range []struct {
 		begun, done int64
@@ -153,7 +152,7 @@ func TestStoryListsStagesOfWrite(t *testing.T) {
 	}
 }
 
-// TestStoryIgnoresOtherShards adds an entry with the same index in another shard, slightly earlier.
+// The test adds a log entry with the same index in another shard, slightly earlier.
 func TestStoryIgnoresOtherShards(t *testing.T) {
 	plain, recs := readExampleRun(t, exampleRecords()), exampleRecords()
 	want := formatStages(plain.Story(&plain.Ops[0]).Stages)
@@ -180,7 +179,6 @@ func TestStoryIgnoresOtherShards(t *testing.T) {
 	}
 }
 
-// TestStoryReportsTerm checks that the term comes from the leader's records, or else from the leader change events.
 func TestStoryReportsTerm(t *testing.T) {
 	recs := exampleRecords()
 	n := readExampleRun(t, recs)
@@ -204,7 +202,7 @@ func TestStoryReportsTerm(t *testing.T) {
 	}
 }
 
-// TestStallsAreSplitOffStages stalls n1 when the request arrives, and exhausts n1's CPU quota during its fsync.
+// The test stalls n1 when the request arrives, and exhausts n1's CPU quota during its fsync.
 func TestStallsAreSplitOffStages(t *testing.T) {
 	recs := exampleRecords()
 	recs["n1"] = append(recs["n1"],
@@ -347,8 +345,7 @@ func TestSummaryStagesSumToLatency(t *testing.T) {
 	}
 }
 
-// TestValueSize checks that the size comes from the load's event, or else from the plan. Without the size, no write can
-// be matched to its record.
+// Without the value size, no write can be matched to its trace record.
 func TestValueSize(t *testing.T) {
 	for _, tt := range []struct {
 		event int
@@ -442,7 +439,7 @@ func TestReadFailsWithoutTraceRecords(t *testing.T) {
 	}
 }
 
-// TestSharedDiskMessage checks that one slow disk is distinguished from a slow host.
+// One slow disk must be distinguished from a slow host.
 func TestSharedDiskMessage(t *testing.T) {
 	before, now := Period{"baseline", 0, 1e9}, Period{"fault", 1e9, 2e9}
 	for _, tt := range []struct {
