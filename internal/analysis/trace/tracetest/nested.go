@@ -10,7 +10,8 @@ import (
 	"slices"
 )
 
-// Nested returns an error if slices of a Chrome trace overlap on a track without nesting: viewers drop or move those.
+// Nested returns an error if two slices on a track of a Chrome trace overlap without one containing the other. Viewers
+// drop or move such slices.
 func Nested(file []byte) error {
 	var p struct {
 		Events []struct {
@@ -57,8 +58,8 @@ func Nested(file []byte) error {
 	return nil
 }
 
-// Within returns an error if a span of an OTLP trace exceeds its parent's time or its parent is missing. It also
-// returns the start times of the requests: the spans without a parent or link.
+// Within returns an error if a span of an OTLP trace extends beyond its parent's time, or if its parent is missing. It
+// also returns the start times of the requests, which are the spans without a parent or link.
 func Within(file []byte) (requests []int64, err error) {
 	type span struct {
 		ID     string `json:"spanId"`
