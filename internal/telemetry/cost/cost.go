@@ -1,5 +1,5 @@
-// Package cost attributes the supervisor's CPU time to its observers. The accounts are process-wide, as the CPU clock
-// is.
+// Package cost measures how much of the supervisor's CPU time is spent on telemetry, stack sampling and fault probes.
+// The totals are process-wide, because the CPU clock is.
 package cost
 
 import (
@@ -9,31 +9,33 @@ import (
 	"brownout/internal/sys/cputime"
 )
 
-// CPU time accounts, one for each kind of observer.
+// The CPU time spent on each kind of observation: telemetry, stack sampling and fault probes.
 var (
 	Telemetry cputime.Account
 	Stacks    cputime.Account
 	Probes    cputime.Account
 )
 
-// Rest returns the process's CPU time that is in no account.
+// Rest returns the process's CPU time that has not been charged to [Telemetry], [Stacks] or [Probes].
 func Rest() time.Duration {
 	return cputime.Process() - Telemetry.Total() - Stacks.Total() - Probes.Total()
 }
 
-// maxBurstDuration bounds a burst of queries. Without it, all other work of the process would be charged to a query
-// that waits for a frozen node.
+// maxBurstDuration is the longest time for which concurrent queries are measured as one burst. Without this limit, all
+// other work of the process would be charged to a query that waits for a frozen node.
 const maxBurstDuration = 25 * time.Millisecond
 
+// currentBurst is the state of the queries that started together and whose CPU time is measured together.
 var burst struct {
 	sync.Mutex
 	began       time.Time
-	open        int           // queries of this burst that have not returned
+	open        int           // number of queries in this burst that have not returned
 	restAtStart time.Duration // value of [Rest] when the burst began
 }
 
-// Query calls f, which waits for a node, and charges [Telemetry]. A query runs on several goroutines, so no thread's
-// clock covers it. All periodic queries start on the same tick, and the process's clock measures them as one burst.
+// Query calls f, which queries a node and waits for its response, and charges the CPU time to [Telemetry]. A query runs
+// on several goroutines, so no thread's CPU clock covers it. All periodic queries start on the same tick, so they are
+// measured together, as one burst, with the process's CPU clock.
 func Query(f func()) {
 	burst.Lock()
 	if time.Since(burst.began) > maxBurstDuration {
@@ -51,7 +53,9 @@ func Query(f func()) {
 		return
 	}
 	burst.open--
-	if burst.open == 0 { // charge only once per burst, because reading the process clock visits every thread
-		Telemetry.Add(max(Rest()-burst.restAtStart, 0)) // this brings Rest back to burst.restAtStart
+	// charge only once per burst, because reading the process's CPU clock iterates over all threads
+	if burst.open == 0 {
+		// after this, [Rest] returns currentBurst.unchargedAtStart again
+		Telemetry.Add(max(Rest()-burst.restAtStart, 0))
 	}
 }
