@@ -56,7 +56,7 @@ const (
 // Breakdowns returns the breakdown of each span; ops are the run's measured operations. It reads the history and the
 // trace records once for all spans. The error is [ErrNoNotes] if the run has no trace records.
 func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, error) {
-	n, zero, err := open(fsys)
+	n, zero, err := openRun(fsys)
 	if err != nil {
 		return nil, err
 	}
@@ -65,8 +65,8 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 		return nil, err
 	}
 	q := newQuorumTracker(spans)
-	n.onRecord = q.add
-	if err := n.readNodes(fsys, zero); err != nil {
+	n.onRecord = q.addRecord
+	if err := n.readNodeRecords(fsys, zero); err != nil {
 		return nil, err
 	}
 	if err := n.readTelemetry(fsys); err != nil {
@@ -75,8 +75,8 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 	out := make([]Breakdown, len(spans))
 	for i, closed := range q.completions() {
 		out[i] = Breakdown{map[Class]Path{}, closed}
-		for _, c := range classes {
-			if p := n.meanPath(samples[group{c, i}]); p.N > 0 {
+		for _, c := range allClasses {
+			if p := n.meanCriticalPath(samples[summaryGroup{c, i}]); p.N > 0 {
 				out[i].Classes[c] = p
 			}
 		}
@@ -86,27 +86,27 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 
 // sampleSpans reads a random sample of the operations of each span and class into n.Ops. It returns the indexes into
 // n.Ops for each group.
-func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map[group][]int, error) {
-	size := min(max(totalPathSamples/max(len(classes)*len(spans), 1), minPathSamples), maxPathSamples)
-	samples := map[group]*sample{}
+func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map[summaryGroup][]int, error) {
+	size := min(max(totalPathSamples/max(len(allClasses)*len(spans), 1), minPathSamples), maxPathSamples)
+	samples := map[summaryGroup]*opSample{}
 	for i, s := range spans {
-		for _, c := range classes {
-			samples[group{c, i}] = newSample(size)
+		for _, c := range allClasses {
+			samples[summaryGroup{c, i}] = newOpSample(size)
 		}
 		for op := range table.During(s.Start, s.End) {
 			if s.contains(op.Due) && isSummarized(op) {
-				samples[group{ClassOf(op.Kind), i}].add(candidate{op: history.Op{ID: op.ID}, rank: sampleRank(op)})
+				samples[summaryGroup{ClassOf(op.Kind), i}].add(sampleCandidate{op: history.Op{ID: op.ID}, rank: sampleRank(op)})
 			}
 		}
 	}
-	wanted := map[int64][]group{}
+	wanted := map[int64][]summaryGroup{}
 	for g, s := range samples {
 		s.trim()
 		for _, c := range s.kept {
 			wanted[c.op.ID] = append(wanted[c.op.ID], g)
 		}
 	}
-	out := map[group][]int{}
+	out := map[summaryGroup][]int{}
 	return out, eachOp(fsys, func(op *history.Op) {
 		if groups := wanted[op.ID]; groups != nil && isSummarized(op) {
 			for _, g := range groups {
@@ -120,7 +120,7 @@ func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map
 
 // meanCriticalPath averages the critical paths of the operations at the given indexes of n.Ops. It skips operations
 // that were recorded only because they were slow, since those would bias the mean.
-func (n *Notes) meanPath(ops []int) Path {
+func (n *Notes) meanCriticalPath(ops []int) Path {
 	out := Path{Stages: map[Step]float64{}}
 	for _, i := range ops {
 		s := n.Story(&n.Ops[i])
@@ -131,7 +131,7 @@ func (n *Notes) meanPath(ops []int) Path {
 		out.Latency += float64(s.latency())
 		follower := ""
 		for _, st := range n.attributedStages(s) {
-			out.Stages[st.step(s, follower)] += float64(st.Length())
+			out.Stages[st.toStep(s, follower)] += float64(st.Length())
 			if strings.HasPrefix(st.Name, "follower: ") && st.Node != s.Node {
 				follower = st.Node
 			}
@@ -144,9 +144,9 @@ func (n *Notes) meanPath(ops []int) Path {
 	return out
 }
 
-// step returns the [Step] under which a [Path] counts the stage. follower is the node of the preceding follower stages,
+// toStep returns the [Step] under which a [Path] counts the stage. follower is the node of the preceding follower stages,
 // if any.
-func (st Stage) step(s *Story, follower string) Step {
+func (st Stage) toStep(s *Story, follower string) Step {
 	p := Step{st.genericName(s), st.Node}
 	switch p.Stage {
 	case "network from the client", "network to the client":
@@ -191,15 +191,15 @@ func (n *Notes) expandProposalQueue(s *Story) []Stage {
 	}
 	queue := s.Stages[i]
 	leader := n.nodes[s.Node]
-	at := position{uint8(s.Shard), s.Index - 1}
+	at := logPosition{uint8(s.Shard), s.Index - 1}
 	before := findLast(leader.encode, at, queue.End)
 	if before == nil {
 		return s.Stages
 	}
-	r := &request{leader, stagefile.Record{Group: at.group, B: at.index}}
+	r := &requestRecord{leader, stagefile.Record{Group: at.group, B: at.index}}
 	r.T[stagefile.Proposed] = before.T[stagefile.EncodeBegun]
 	r.T[stagefile.Answered] = queue.End
-	t := &pathBuilder{notes: n, cursor: before.T[stagefile.EncodeBegun]}
+	t := &pathBuilder{records: n, cursor: before.T[stagefile.EncodeBegun]}
 	n.addReplication(&Story{Node: s.Node}, r, t)
 	t.extendTo("wake", s.Node, queue.End)
 	out := append(make([]Stage, 0, len(s.Stages)+len(t.stages)), s.Stages[:i]...)

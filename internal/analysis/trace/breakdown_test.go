@@ -16,7 +16,7 @@ import (
 // per ms, each in its own log entry. If change is not nil, it is called with each write's scheduled start time and may
 // modify the write and its records.
 func syntheticRun(total int, change func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op)) fstest.MapFS {
-	files := fstest.MapFS{run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d,"value_bytes":8}}`+"\n", zero)}}
+	files := fstest.MapFS{run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d,"value_bytes":8}}`+"\n", monotonicZero)}}
 	members := []string{"n1", "n2", "n3"}
 	recordData := map[string][]byte{}
 	for _, name := range members {
@@ -32,7 +32,7 @@ func syntheticRun(total int, change func(due int64, n1, n2, n3 []stagefile.Recor
 		newRecord := func(k stagefile.Kind, peer uint8, t ...int64) stagefile.Record {
 			r := stagefile.Record{Kind: k, Peer: peer, A: index, B: index}
 			for j, at := range t {
-				r.T[j] = zero + due + at*1000
+				r.T[j] = monotonicZero + due + at*1000
 			}
 			return r
 		}
@@ -80,7 +80,7 @@ func readHistoryTable(t testing.TB, files fstest.MapFS) *history.Table {
 }
 
 // Each processes operations in batches. No trace may lose stages at a boundary between two batches.
-func TestEachAgreesWithRead(t *testing.T) {
+func TestStreamedTracesAgreeWithTracesReadAtOnce(t *testing.T) {
 	const total = 2*batchSize + 10
 	files := syntheticRun(total, nil)
 	pick := Pick{Op: -1, Slowest: total}
@@ -114,15 +114,15 @@ func delayRecord(r *stagefile.Record, from int, us int64) {
 
 // The test slows n2's disk by 300 µs from 200 ms on. The quorum then waits for n3 instead, so clients see only that n3
 // is slightly slower than n2 was, unless n3's disk is slowed too.
-func TestBreakdownsNameStageAndNode(t *testing.T) {
+func TestLatencyBreakdownIdentifiesSlowedStageAndNode(t *testing.T) {
 	before, slow := Span{0, 200e6}, Span{200e6, 400e6}
 	for _, tt := range []struct {
-		name        string
-		both        bool // whether both followers are slow
-		growth      float64
-		stage, node string
-		closer      string
-		waited      float64
+		name            string
+		both            bool // whether both followers are slow
+		growth          float64
+		stage, node     string
+		quorumCompleter string
+		waited          float64
 	}{
 		{"one follower", false, 20e3, "follower: fsync", "n3", "n3", 200e3},
 		{"all followers", true, 300e3, "follower: fsync", "n2", "n2", 480e3},
@@ -163,7 +163,7 @@ func TestBreakdownsNameStageAndNode(t *testing.T) {
 		if largest != (Step{tt.stage, tt.node}) {
 			t.Errorf("%s: %+v grew most, want %s on %s", tt.name, largest, tt.stage, tt.node)
 		}
-		if a, b := got[0].Quorum["n2"], got[1].Quorum[tt.closer]; a != (Closed{1, 180e3, 199}) ||
+		if a, b := got[0].Quorum["n2"], got[1].Quorum[tt.quorumCompleter]; a != (Closed{1, 180e3, 199}) ||
 			b != (Closed{1, tt.waited, 200}) {
 			t.Errorf("%s: quorums closed %+v, then %+v", tt.name, got[0].Quorum, got[1].Quorum)
 		}

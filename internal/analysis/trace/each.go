@@ -20,7 +20,7 @@ const (
 // Each calls visit with the trace of every successful operation that a node recorded. It reads each file once, and its
 // memory does not grow with the run. The error is [ErrNoNotes] if the run has no trace records.
 func Each(fsys fs.FS, visit func(*Story) error) error {
-	n, zero, err := open(fsys)
+	n, zero, err := openRun(fsys)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func Each(fsys fs.FS, visit func(*Story) error) error {
 	}
 	var windows []*recordWindow
 	for _, names := range byNode {
-		f, stop := newRecordWindow(fromFiles(fsys, names))
+		f, stop := newRecordWindow(newFileRecordSource(fsys, names))
 		defer stop()
 		windows = append(windows, f)
 	}
@@ -73,7 +73,7 @@ func (n *Notes) visitBatch(windows []*recordWindow, zero int64, visit func(*Stor
 			return f.err
 		}
 	}
-	if err := n.collect(zero, func(each func(*stagefile.Header, *stagefile.Record)) error {
+	if err := n.collectRecords(zero, func(each func(*stagefile.Header, *stagefile.Record)) error {
 		var r stagefile.Record // a copy, because the callback modifies the record
 		for _, f := range windows {
 			for i := range f.records {
@@ -99,10 +99,10 @@ func (n *Notes) visitBatch(windows []*recordWindow, zero int64, visit func(*Stor
 
 // A recordWindow holds a sliding window of one node's records.
 type recordWindow struct {
-	next    func() (recordWithHeader, bool)
-	records []recordWithHeader
-	last    int64 // latest timestamp read so far
-	err     error
+	next       func() (recordWithHeader, bool)
+	records    []recordWithHeader
+	latestTime int64 // latest timestamp read so far
+	err        error
 }
 
 // A recordWithHeader is a record together with the header of its file.
@@ -125,12 +125,12 @@ func newRecordWindow(records recordSource) (f *recordWindow, stop func()) {
 func (f *recordWindow) advance(from, to int64) {
 	old := func(r recordWithHeader) bool { return r.Kind != stagefile.Term && slices.Max(r.T[:]) < from }
 	f.records = slices.DeleteFunc(f.records, old)
-	for f.last <= to {
+	for f.latestTime <= to {
 		r, ok := f.next()
 		if !ok {
 			return
 		}
-		f.last = max(f.last, slices.Max(r.T[:]))
+		f.latestTime = max(f.latestTime, slices.Max(r.T[:]))
 		if !old(r) {
 			f.records = append(f.records, r)
 		}

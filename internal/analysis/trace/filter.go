@@ -19,8 +19,8 @@ func (s *callIntervals) covers(received, answered int64) bool {
 	return i > 0 && s.returns[i-1] >= answered
 }
 
-// hash returns the hash by which the nodes' request records identify op.
-func (n *Notes) hash(op *history.Op) uint64 {
+// requestHash returns the hash by which the nodes' request records identify op.
+func (n *Notes) requestHash(op *history.Op) uint64 {
 	value := ""
 	if op.Value != nil {
 		value = n.padding.OnWire(op.Kind, *op.Value)
@@ -30,7 +30,7 @@ func (n *Notes) hash(op *history.Op) uint64 {
 
 // newRequestFilter returns a filter that accepts the request records that may belong to n.Ops. near is the time in
 // which those operations were in flight, plus a margin.
-func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near spanSet) {
+func (n *Notes) newRequestFilter() (needed func(*stagefile.Record) bool, near spanSet) {
 	const margin = 10e6 // in ns; covers the previous log entry and the slower followers
 	byHash := map[uint64]*callIntervals{}
 	order := make([]int, len(n.Ops))
@@ -40,8 +40,8 @@ func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near span
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(n.Ops[a].Call, n.Ops[b].Call) })
 	for _, i := range order {
 		op := &n.Ops[i]
-		near = near.with(Span{op.Call - margin, op.Return + margin})
-		h := n.hash(op)
+		near = near.withSpan(Span{op.Call - margin, op.Return + margin})
+		h := n.requestHash(op)
 		s := byHash[h]
 		if s == nil {
 			s = &callIntervals{}
@@ -62,7 +62,7 @@ func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near span
 
 // newLogEntryFilter returns a filter that accepts the records of the log entries that hold the requests found so far.
 // The filter also accepts the entry before each of them, because requests queue behind that entry.
-func (n *Notes) neededEntries() func(*stagefile.Record) bool {
+func (n *Notes) newLogEntryFilter() func(*stagefile.Record) bool {
 	indexes := map[uint8][]uint64{}
 	for _, rs := range n.requestsByHash {
 		for i := range rs {

@@ -12,14 +12,14 @@ import (
 // clock, and its values are already padded. due is the operation's scheduled start on the wall clock, and times in the
 // result are relative to it. active holds the events of the active faults.
 func Live(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Notes, error) {
-	n := &Notes{live: true}
+	n := &Notes{isLive: true}
 	zero := op.Due - 1 // keep Due nonzero, because a time of 0 means "not recorded"
-	n.zero = due
+	n.zeroTime = due
 	op.Due = 1
 	op.Call -= zero
 	op.Return -= zero
 	n.Ops = []history.Op{op}
-	if err := n.readNodes(fsys, zero); err != nil {
+	if err := n.readNodeRecords(fsys, zero); err != nil {
 		return nil, err
 	}
 	for _, e := range active {

@@ -30,7 +30,7 @@ func (l lane) bounds() (start, end int64) {
 
 // splitIntoLanes splits the stages of a request into non-overlapping sequences: first the critical path, then the
 // stages of the leader's log and of each follower that are not on the critical path. No stage is in two lanes.
-func (s *Story) lanes() []lane {
+func (s *Story) splitIntoLanes() []lane {
 	out := []lane{{stages: s.Stages}}
 	addOffPathLane := func(name, node, prefix string, stages []Stage) {
 		l := lane{name: name, node: node}
@@ -139,7 +139,7 @@ func NewOTLP(id string, zero time.Time, stories []*Story) OTLP {
 		traceID := digest(16, id, s.Op.ID)
 		root := digest(8, id, s.Op.ID, "root")
 		i := 0
-		for _, l := range s.lanes() {
+		for _, l := range s.splitIntoLanes() {
 			start, end := l.bounds()
 			parent := root
 			switch {

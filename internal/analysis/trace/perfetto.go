@@ -57,7 +57,7 @@ func NewPerfetto(stories []*Story) Perfetto {
 		})
 	}
 	for i, s := range stories {
-		for j, l := range s.lanes() {
+		for j, l := range s.splitIntoLanes() {
 			tid := int64(i*maxLanes + j + 1)
 			name := fmt.Sprintf("op %d", s.Op.ID)
 			if l.name == "" {

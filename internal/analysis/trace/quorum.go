@@ -16,7 +16,7 @@ const entriesPerSpan = 20_000
 // their own log writes and of their followers' acknowledgements.
 type quorumTracker struct {
 	spans      []Span
-	entries    map[entry]*ackTimes
+	entries    map[leaderEntry]*ackTimes
 	sampleMask uint64 // an entry is sampled if its hashed index has none of these bits set
 	maxEntries int
 }
@@ -24,12 +24,12 @@ type quorumTracker struct {
 // ackTimes holds the time at which each member had stored one entry, as observed by the leader.
 type ackTimes struct {
 	members []string
-	at      []int64 // indexed like members; 0 if no acknowledgement was recorded
+	times   []int64 // indexed like members; 0 if no acknowledgement was recorded
 }
 
 func newQuorumTracker(spans []Span) *quorumTracker {
 	return &quorumTracker{
-		spans: spans, entries: map[entry]*ackTimes{},
+		spans: spans, entries: map[leaderEntry]*ackTimes{},
 		maxEntries: entriesPerSpan * max(1, min(len(spans), 4)),
 	}
 }
@@ -37,8 +37,8 @@ func newQuorumTracker(spans []Span) *quorumTracker {
 // hashIndex scrambles a log index, so that the sampled indexes are not periodic.
 func hashIndex(index uint64) uint64 { return index * 0x9e3779b97f4a7c15 >> 20 }
 
-// add records the acknowledgement or log write in r, and ignores other kinds of record.
-func (q *quorumTracker) add(nd *node, r *stagefile.Record) {
+// addRecord records the acknowledgement or log write in r, and ignores other kinds of record.
+func (q *quorumTracker) addRecord(nd *nodeRecords, r *stagefile.Record) {
 	member := int(r.Peer)
 	at := int64(0)
 	switch r.Kind {
@@ -56,14 +56,14 @@ func (q *quorumTracker) add(nd *node, r *stagefile.Record) {
 		if hashIndex(i)&q.sampleMask != 0 {
 			continue
 		}
-		e := entry{nd.name, position{r.Group, i}}
+		e := leaderEntry{nd.name, logPosition{r.Group, i}}
 		a := q.entries[e]
 		if a == nil {
 			a = &ackTimes{nd.members, make([]int64, len(nd.members))}
 			q.entries[e] = a
 		}
-		if a.at[member] == 0 || at < a.at[member] {
-			a.at[member] = at
+		if a.times[member] == 0 || at < a.times[member] {
+			a.times[member] = at
 		}
 	}
 	for len(q.entries) > q.maxEntries {
@@ -90,7 +90,7 @@ func (q *quorumTracker) completions() []map[string]Closed {
 	var acked []ack
 	for e, a := range q.entries {
 		acked = acked[:0]
-		for m, at := range a.at {
+		for m, at := range a.times {
 			if at != 0 {
 				acked = append(acked, ack{m, at})
 			}
@@ -99,7 +99,7 @@ func (q *quorumTracker) completions() []map[string]Closed {
 		quorum := len(a.members)/2 + 1
 		// Skip entries without a recorded quorum. This includes entries seen in a follower's log, for which only the
 		// follower's own write is known.
-		if len(acked) < quorum || quorum < 2 || a.at[own] == 0 {
+		if len(acked) < quorum || quorum < 2 || a.times[own] == 0 {
 			continue
 		}
 		// Sort the leader first, because a commit always waits for the leader's log: see [Notes.addReplication].

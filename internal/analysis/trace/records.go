@@ -29,41 +29,41 @@ var ErrNoNotes = errors.New("this run has no trace records")
 // Notes holds a sample of a run's operations, and the trace records that the nodes wrote about them. Times are in ns
 // since the run's time zero.
 type Notes struct {
-	Ops              []history.Op // sampled operations, in history order
-	Events           []run.Event
-	periods          []Period
-	rows             []summaryRow       // the phases and faults that [Notes.Summarize] reports on
-	spansByName      map[string]spanSet // time spans of the phases and faults, by each word that selects them in [Pick.Phase]
-	throttled        map[string]spanSet // time spans in which each node's CPU quota was exhausted
-	selection        selection
-	nodes            map[string]*node
-	padding          history.Padding // how the workload padded its values before sending them
-	requestsByHash   map[uint64][]request
-	requestsPerEntry map[entry]int // number of recorded requests in each log entry
-	lostRecords      uint64
-	hostCPU          []cpuSample // samples of the host's CPU usage, in time order
-	zero             time.Time
-	zeroEstimated    bool // whether zero is only an estimate
+	Ops               []history.Op // sampled operations, in history order
+	Events            []run.Event
+	periods           []Period
+	summaryRows       []summaryRow       // the phases and faults that [Notes.Summarize] reports on
+	spansByName       map[string]spanSet // time spans of the phases and faults, by each word that selects them in [Pick.Phase]
+	throttledSpans    map[string]spanSet // time spans in which each node's CPU quota was exhausted
+	selection         sampleSet
+	nodes             map[string]*nodeRecords
+	padding           history.Padding // how the workload padded its values before sending them
+	requestsByHash    map[uint64][]requestRecord
+	requestsPerEntry  map[leaderEntry]int // number of recorded requests in each log entry
+	lostRecords       uint64
+	hostCPU           []cpuSample // samples of the host's CPU usage, in time order
+	zeroTime          time.Time
+	zeroTimeEstimated bool // whether zero is only an estimate
 	// isLive is true if these are the records of one operation on a running cluster; see [Live].
-	live     bool
-	sharded  bool                           // whether there are several Raft groups
-	onRecord func(*node, *stagefile.Record) // if not nil, called once with every record that is read
+	isLive    bool
+	isSharded bool                                  // whether there are several Raft groups
+	onRecord  func(*nodeRecords, *stagefile.Record) // if not nil, called once with every record that is read
 }
 
-// A position identifies a log entry by its Raft group and index.
-type position struct {
+// A logPosition identifies a log entry by its Raft group and index.
+type logPosition struct {
 	group uint8
 	index uint64
 }
 
 // A leaderEntry identifies a log entry in the log of one particular leader.
-type entry struct {
+type leaderEntry struct {
 	node string
-	position
+	logPosition
 }
 
 // A nodeRecords holds one node's trace records by kind. Each slice is sorted by the records' first timestamp.
-type node struct {
+type nodeRecords struct {
 	name           string
 	members        []string
 	encode         []stagefile.Record
@@ -76,7 +76,7 @@ type node struct {
 
 // recordsOf returns the slice that holds the node's records of kind k, or nil if such records are not about a log
 // entry.
-func (nd *node) recordsOf(k stagefile.Kind) *[]stagefile.Record {
+func (nd *nodeRecords) recordsOf(k stagefile.Kind) *[]stagefile.Record {
 	switch k {
 	case stagefile.Encode:
 		return &nd.encode
@@ -94,28 +94,30 @@ func (nd *node) recordsOf(k stagefile.Kind) *[]stagefile.Record {
 	return nil
 }
 
-// A request is a request record together with the node that wrote it.
-type request struct {
-	node *node
+// A requestRecord is a request record together with the node that wrote it.
+type requestRecord struct {
+	node *nodeRecords
 	stagefile.Record
 }
 
-// entry returns the log entry that holds the request's command.
-func (r *request) entry() entry { return entry{r.node.name, position{r.Group, r.B}} }
+// logEntry returns the log entry that holds the request's command.
+func (r *requestRecord) logEntry() leaderEntry {
+	return leaderEntry{r.node.name, logPosition{r.Group, r.B}}
+}
 
 // Read reads the trace records of the operations that pick selects. If overview is true, it also reads the records that
 // [Notes.Summarize] needs.
 func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
-	n, zero, err := open(fsys)
+	n, zero, err := openRun(fsys)
 	if err != nil {
 		return nil, err
 	}
-	n.readZero(fsys)
+	n.readZeroTime(fsys)
 	for picks := initialPickCount(pick); ; picks *= 8 {
-		if err := n.choose(fsys, pick, picks, overview); err != nil {
+		if err := n.sampleOps(fsys, pick, picks, overview); err != nil {
 			return nil, err
 		}
-		if err := n.readNodes(fsys, zero); err != nil {
+		if err := n.readNodeRecords(fsys, zero); err != nil {
 			return nil, err
 		}
 		if err := n.readTelemetry(fsys); err != nil {
@@ -131,7 +133,7 @@ func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 
 // openRun reads the events and the value padding, which are needed to interpret a run's trace records. It also returns
 // the host's monotonic time at the run's time zero.
-func open(fsys fs.FS) (n *Notes, zero int64, err error) {
+func openRun(fsys fs.FS) (n *Notes, zero int64, err error) {
 	n = &Notes{}
 	if n.Events, err = run.ReadEvents(fsys); err != nil {
 		return nil, 0, err
@@ -144,7 +146,7 @@ func open(fsys fs.FS) (n *Notes, zero int64, err error) {
 		return nil, 0, err
 	}
 	n.padding.Compression = load.Compression
-	n.padding.Size, err = valueSize(fsys, load)
+	n.padding.Size, err = paddedValueSize(fsys, load)
 	return n, load.Zero, err
 }
 
@@ -163,10 +165,10 @@ func loadStartData(events []run.Event) (d run.LoadStartData, err error) {
 	return d, nil
 }
 
-// valueSize returns the size to which the workload padded values. The events of older runs lack the size, so it falls
+// paddedValueSize returns the size to which the workload padded values. The events of older runs lack the size, so it falls
 // back to the plan. It reads nothing else from the plan, because users of this package must not know the injected
 // faults.
-func valueSize(fsys fs.FS, load run.LoadStartData) (int, error) {
+func paddedValueSize(fsys fs.FS, load run.LoadStartData) (int, error) {
 	if load.ValueSize > 0 {
 		return load.ValueSize, nil
 	}
@@ -212,20 +214,20 @@ func recordFiles(fsys fs.FS) ([]string, error) {
 	return files, nil
 }
 
-// readNodes reads each node's records of the operations in n.Ops, and makes their times relative to zero.
-func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
+// readNodeRecords reads each node's records of the operations in n.Ops, and makes their times relative to zero.
+func (n *Notes) readNodeRecords(fsys fs.FS, zero int64) error {
 	files, err := recordFiles(fsys)
 	if err != nil {
 		return err
 	}
-	return n.collect(zero, fromFiles(fsys, files))
+	return n.collectRecords(zero, newFileRecordSource(fsys, files))
 }
 
 // A recordSource passes every trace record to its callback. The records have times on the host's monotonic clock, and
 // the callback may modify them.
 type recordSource func(each func(*stagefile.Header, *stagefile.Record)) error
 
-func fromFiles(fsys fs.FS, names []string) recordSource {
+func newFileRecordSource(fsys fs.FS, names []string) recordSource {
 	return func(each func(*stagefile.Header, *stagefile.Record)) error {
 		for _, name := range names {
 			f, err := fsys.Open(name)
@@ -248,13 +250,13 @@ const keepAllStallsLimit = 10_000
 
 // collectRecords keeps the records that belong to n.Ops. The first pass finds the requests, and the second pass finds
 // their log entries.
-func (n *Notes) collect(zero int64, records recordSource) error {
-	n.nodes = map[string]*node{}
-	n.requestsByHash = map[uint64][]request{}
-	n.requestsPerEntry = map[entry]int{}
+func (n *Notes) collectRecords(zero int64, records recordSource) error {
+	n.nodes = map[string]*nodeRecords{}
+	n.requestsByHash = map[uint64][]requestRecord{}
+	n.requestsPerEntry = map[leaderEntry]int{}
 	n.lostRecords = 0
-	needed, near := n.neededRequests()
-	if err := n.read(records, zero, func(nd *node, r *stagefile.Record) {
+	needed, near := n.newRequestFilter()
+	if err := n.scanRecords(records, zero, func(nd *nodeRecords, r *stagefile.Record) {
 		if n.onRecord != nil {
 			n.onRecord(nd, r)
 		}
@@ -269,20 +271,20 @@ func (n *Notes) collect(zero int64, records recordSource) error {
 		case r.Kind == stagefile.Term:
 			nd.terms = append(nd.terms, *r)
 		case r.Kind == stagefile.Request && needed(r):
-			n.requestsByHash[r.A] = append(n.requestsByHash[r.A], request{nd, *r})
+			n.requestsByHash[r.A] = append(n.requestsByHash[r.A], requestRecord{nd, *r})
 		}
 	}); err != nil {
 		return err
 	}
-	needed = n.neededEntries()
+	needed = n.newLogEntryFilter()
 	for _, rs := range n.requestsByHash {
 		for i := range rs {
-			n.requestsPerEntry[rs[i].entry()] = 0
+			n.requestsPerEntry[rs[i].logEntry()] = 0
 		}
 	}
-	if err := n.read(records, zero, func(nd *node, r *stagefile.Record) {
+	if err := n.scanRecords(records, zero, func(nd *nodeRecords, r *stagefile.Record) {
 		if r.Kind == stagefile.Request {
-			e := (&request{nd, *r}).entry()
+			e := (&requestRecord{nd, *r}).logEntry()
 			if count, ok := n.requestsPerEntry[e]; ok {
 				n.requestsPerEntry[e] = count + 1
 			}
@@ -317,13 +319,13 @@ func permissionError(fsys fs.FS) error {
 
 // scanRecords passes each record from after the host time zero to the callback, with the record's times made relative
 // to zero.
-func (n *Notes) read(records recordSource, zero int64, each func(*node, *stagefile.Record)) error {
+func (n *Notes) scanRecords(records recordSource, zero int64, each func(*nodeRecords, *stagefile.Record)) error {
 	var header *stagefile.Header
-	var nd *node
+	var nd *nodeRecords
 	return records(func(h *stagefile.Header, r *stagefile.Record) {
 		if h != header {
 			if n.nodes[h.Node] == nil {
-				n.nodes[h.Node] = &node{name: h.Node}
+				n.nodes[h.Node] = &nodeRecords{name: h.Node}
 			}
 			header = h
 			nd = n.nodes[h.Node]
@@ -338,7 +340,7 @@ func (n *Notes) read(records recordSource, zero int64, each func(*node, *stagefi
 				r.T[i] = max(t-zero, 1)
 			}
 		}
-		n.sharded = n.sharded || r.Group > 0
+		n.isSharded = n.isSharded || r.Group > 0
 		each(nd, r)
 	})
 }
@@ -346,9 +348,9 @@ func (n *Notes) read(records recordSource, zero int64, each func(*node, *stagefi
 // Lost returns the number of records that the nodes dropped.
 func (n *Notes) Lost() uint64 { return n.lostRecords }
 
-// term returns the Raft term of an entry in a leader's log, or 0 if it is unknown. Older versions wrote no term
+// termOfEntry returns the Raft term of an entry in a leader's log, or 0 if it is unknown. Older versions wrote no term
 // records, so it falls back to the run's leader change events up to time t.
-func (n *Notes) term(leader *node, at position, t int64) (term uint64) {
+func (n *Notes) termOfEntry(leader *nodeRecords, at logPosition, t int64) (term uint64) {
 	for i := range leader.terms {
 		if r := &leader.terms[i]; r.Group == at.group && r.A <= at.index {
 			term = max(term, r.B)
@@ -370,8 +372,8 @@ func (n *Notes) term(leader *node, at position, t int64) (term uint64) {
 
 // findFirst returns the first record that began between from and until, covers the given log position, and satisfies
 // match if match is not nil. It returns nil if there is none.
-func find(
-	recs []stagefile.Record, at position, from, until int64, match func(*stagefile.Record) bool,
+func findFirst(
+	recs []stagefile.Record, at logPosition, from, until int64, match func(*stagefile.Record) bool,
 ) *stagefile.Record {
 	i := sort.Search(len(recs), func(i int) bool { return recs[i].T[0] >= from })
 	for ; i < len(recs) && recs[i].T[0] <= until; i++ {
@@ -384,7 +386,7 @@ func find(
 
 // findLast returns the last record that began no later than until and covers the given log position, or nil if there is
 // none.
-func findLast(recs []stagefile.Record, at position, until int64) *stagefile.Record {
+func findLast(recs []stagefile.Record, at logPosition, until int64) *stagefile.Record {
 	for i := sort.Search(len(recs), func(i int) bool { return recs[i].T[0] > until }) - 1; i >= 0; i-- {
 		if r := &recs[i]; r.Group == at.group && r.A <= at.index && at.index <= r.B {
 			return r
@@ -393,12 +395,12 @@ func findLast(recs []stagefile.Record, at position, until int64) *stagefile.Reco
 	return nil
 }
 
-// request returns the request record of op from the node that responded to it, or nil if there is none.
-func (n *Notes) request(op *history.Op) *request {
+// findRequestRecord returns the request record of op from the node that responded to it, or nil if there is none.
+func (n *Notes) findRequestRecord(op *history.Op) *requestRecord {
 	// Concurrent reads of one key have the same hash, because a read has no value. Any of their records is acceptable
 	// if it lies between the call and the return.
-	var best *request
-	all := n.requestsByHash[n.hash(op)]
+	var best *requestRecord
+	all := n.requestsByHash[n.requestHash(op)]
 	for i := range all {
 		r := &all[i]
 		if r.T[stagefile.Received] >= op.Call && r.T[stagefile.Encoding] <= op.Return &&
@@ -415,22 +417,22 @@ func (n *Notes) request(op *history.Op) *request {
 // Zero returns the wall-clock time of the run's time zero, to which all other times are relative. rough is true if the
 // run was recorded by a version that did not store this time. The result is then up to a few tenths of a second early,
 // but differences between the run's own times are still exact.
-func (n *Notes) Zero() (at time.Time, rough bool) { return n.zero, n.zeroEstimated }
+func (n *Notes) Zero() (at time.Time, rough bool) { return n.zeroTime, n.zeroTimeEstimated }
 
-// readZero sets n.zero to the wall-clock time of the run's time zero, or to an estimate of it.
-func (n *Notes) readZero(fsys fs.FS) {
+// readZeroTime sets n.zero to the wall-clock time of the run's time zero, or to an estimate of it.
+func (n *Notes) readZeroTime(fsys fs.FS) {
 	for _, e := range n.Events {
 		if e.Type != run.LoadStarted {
 			continue
 		}
 		if d, err := run.Unpack[run.LoadStartData](e); err == nil {
 			if at, err := time.Parse(time.RFC3339Nano, d.ZeroTime); err == nil {
-				n.zero = at
+				n.zeroTime = at
 				return
 			}
 		}
 	}
-	n.zeroEstimated = true
+	n.zeroTimeEstimated = true
 	m, err := run.ReadManifest(fsys)
 	if err != nil {
 		return // without a start time the traces have the wrong date, but their relative times are correct
@@ -444,5 +446,5 @@ func (n *Notes) readZero(fsys fs.FS) {
 	for _, e := range n.Events {
 		first = min(first, e.T)
 	}
-	n.zero = started.Add(-time.Duration(first))
+	n.zeroTime = started.Add(-time.Duration(first))
 }

@@ -63,12 +63,12 @@ func (s *Story) Unexplained() (sum int64) {
 // Story returns the trace of an operation, or nil if no node recorded it. At high request rates, nodes record only a
 // sample.
 func (n *Notes) Story(op *history.Op) *Story {
-	r := n.request(op)
+	r := n.findRequestRecord(op)
 	if r == nil {
 		return nil
 	}
 	s := &Story{Op: *op, Node: r.node.name, Shard: int(r.Group), Index: r.B, Slow: r.Code&stagefile.Slow != 0}
-	t := &pathBuilder{notes: n, cursor: op.Due, stages: make([]Stage, 0, 8+16*min(r.B, 1))}
+	t := &pathBuilder{records: n, cursor: op.Due, stages: make([]Stage, 0, 8+16*min(r.B, 1))}
 	t.extendTo("waits in the client", "client", op.Call)
 	t.extendTo("network to "+s.Node, "client", r.T[stagefile.Received])
 	t.extendTo("decode", s.Node, r.T[stagefile.Parsed])
@@ -86,21 +86,21 @@ func (n *Notes) Story(op *history.Op) *Story {
 		n.addWriteThrough(s, r, t)
 	}
 	t.extendTo("answer queue", s.Node, r.T[stagefile.Encoding])
-	t.extendTo("encode and send", s.Node, earlier(r.T[stagefile.Sent], op.Return))
+	t.extendTo("encode and send", s.Node, earlierKnownTime(r.T[stagefile.Sent], op.Return))
 	t.extendTo("network to the client", "client", op.Return)
 	s.Stages = t.stages
 	if r.B != 0 {
-		s.Term = n.term(r.node, position{r.Group, r.B}, op.Return)
+		s.Term = n.termOfEntry(r.node, logPosition{r.Group, r.B}, op.Return)
 	}
 	return s
 }
 
 // addWriteThrough appends the stages in which the entry's changes were written downstream, if the response waited for
 // them.
-func (n *Notes) addWriteThrough(s *Story, r *request, t *pathBuilder) {
+func (n *Notes) addWriteThrough(s *Story, r *requestRecord, t *pathBuilder) {
 	from := r.T[stagefile.Answered]
 	until := r.T[stagefile.Encoding]
-	down := find(r.node.writeThrough, position{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
+	down := findFirst(r.node.writeThrough, logPosition{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
 		return d.T[stagefile.ThroughDone] <= until // otherwise the response did not wait for the write
 	})
 	if down == nil {
@@ -113,11 +113,11 @@ func (n *Notes) addWriteThrough(s *Story, r *request, t *pathBuilder) {
 // A pathBuilder appends stages to a request's critical path. A stage whose end is unknown is merged into the next stage
 // with a known end, and the merged stage is named [Unseen].
 type pathBuilder struct {
-	notes *Notes // source of the stalls to split off each stage; if nil, stages are not split
+	records *Notes // source of the stalls to split off each stage; if nil, stages are not split
 	// cursor is the time at which the next stage starts.
 	cursor int64
 	// hasGap is true if the end of the previous stage was unknown.
-	gap    bool
+	hasGap bool
 	stages []Stage
 }
 
@@ -125,18 +125,18 @@ type pathBuilder struct {
 // means that the end is unknown.
 func (p *pathBuilder) extendTo(name, node string, end int64) {
 	if end == 0 {
-		p.gap = true
+		p.hasGap = true
 		return
 	}
 	end = max(end, p.cursor) // two threads may timestamp the same instant in reverse order
-	if p.gap {
+	if p.hasGap {
 		name = Unseen
-		p.gap = false
+		p.hasGap = false
 	}
-	if end > p.cursor && p.notes != nil && name != Unseen {
+	if end > p.cursor && p.records != nil && name != Unseen {
 		// Add the stage's own time first, then one stage for each reason for a stall, however many stalls had that
 		// reason.
-		waits := p.notes.stallsDuring(name, node, p.cursor, end)
+		waits := p.records.stallsDuring(name, node, p.cursor, end)
 		for _, w := range waits {
 			end -= w.Length()
 		}
@@ -167,22 +167,22 @@ func (p *pathBuilder) add(name, node string, end int64) {
 
 // addReplication fills in how the request's entry was replicated to a quorum and applied. It extends t along the stages
 // that the commit waited for.
-func (n *Notes) addReplication(s *Story, r *request, t *pathBuilder) {
+func (n *Notes) addReplication(s *Story, r *requestRecord, t *pathBuilder) {
 	leader := r.node
-	at := position{r.Group, r.B}
+	at := logPosition{r.Group, r.B}
 	from := r.T[stagefile.Proposed]
 	until := r.T[stagefile.Answered]
 	s.Quorum = len(leader.members)/2 + 1
-	if e := find(leader.encode, at, from, until, nil); e != nil {
+	if e := findFirst(leader.encode, at, from, until, nil); e != nil {
 		t.extendTo("encode commands", leader.name, e.T[stagefile.EncodeDone])
 	}
-	own := find(leader.store, at, from, until, nil)
+	own := findFirst(leader.store, at, from, until, nil)
 	if own == nil {
-		t.gap = true
+		t.hasGap = true
 		return
 	}
 	s.Log = n.storeStages(leader.name, own)
-	s.Beside = n.requestsPerEntry[entry{leader.name, at}] - 1
+	s.Beside = n.requestsPerEntry[leaderEntry{leader.name, at}] - 1
 	for i, name := range leader.members {
 		if name != leader.name {
 			s.Copies = append(s.Copies, n.replicationTo(leader, uint8(i), name, at, from))
@@ -194,7 +194,7 @@ func (n *Notes) addReplication(s *Story, r *request, t *pathBuilder) {
 		}
 		return cmp.Compare(a.Acked, b.Acked)
 	})
-	applied := find(leader.apply, at, own.T[stagefile.StoreBegun], until, nil)
+	applied := findFirst(leader.apply, at, own.T[stagefile.StoreBegun], until, nil)
 	// The leader's main loop writes its own log before it processes acknowledgements. The commit therefore waits for
 	// that write, and for the slowest follower of the fastest quorum.
 	s.Commit = own.T[stagefile.StoreDone]
@@ -224,16 +224,16 @@ func (n *Notes) addReplication(s *Story, r *request, t *pathBuilder) {
 		t.appendStages("follower: ", last.Stages)
 	}
 	if applied == nil {
-		t.gap = true
+		t.hasGap = true
 		return
 	}
 	if voters := 1 + countInQuorum(s.Copies); voters < s.Quorum {
-		t.gap = true // the records do not show which other nodes formed the quorum
+		t.hasGap = true // the records do not show which other nodes formed the quorum
 	} else {
 		t.extendTo("commit", leader.name, s.Commit)
 	}
 	t.extendTo("apply queue", leader.name, applied.T[stagefile.ApplyBegun])
-	p := pathBuilder{notes: n, cursor: applied.T[stagefile.ApplyBegun]}
+	p := pathBuilder{records: n, cursor: applied.T[stagefile.ApplyBegun]}
 	if decoded := applied.T[stagefile.ApplyDecoded]; decoded != 0 { // zero if the node does not record this stage
 		p.extendTo("decode commands", leader.name, decoded)
 	}
@@ -254,17 +254,17 @@ func countInQuorum(copies []Copy) (n int) {
 
 // appendStages appends stages that were already built, and adds prefix to their names.
 func (p *pathBuilder) appendStages(prefix string, stages []Stage) {
-	notes := p.notes
-	p.notes = nil // stalls were already split off these stages
+	notes := p.records
+	p.records = nil // stalls were already split off these stages
 	for _, st := range stages {
 		p.extendTo(prefix+st.Name, st.Node, st.End)
 	}
-	p.notes = notes
+	p.records = notes
 }
 
 // storeStages returns the stages of the log write that r records on the named node.
 func (n *Notes) storeStages(name string, r *stagefile.Record) []Stage {
-	p := pathBuilder{notes: n, cursor: r.T[stagefile.StoreBegun]}
+	p := pathBuilder{records: n, cursor: r.T[stagefile.StoreBegun]}
 	if r.T[stagefile.StoreSynced] == 0 { // this log store does not record the individual steps
 		p.extendTo("write and sync", name, r.T[stagefile.StoreDone])
 		return p.nonEmptyStages("write and sync")
@@ -277,24 +277,24 @@ func (n *Notes) storeStages(name string, r *stagefile.Record) []Stage {
 }
 
 // replicationTo returns the replication of the entry at a log position to one follower.
-func (n *Notes) replicationTo(leader *node, peer uint8, name string, at position, from int64) Copy {
+func (n *Notes) replicationTo(leader *nodeRecords, peer uint8, name string, at logPosition, from int64) Copy {
 	c := Copy{Node: name}
 	const never = int64(1) << 62
-	sent := find(leader.send, at, from, never,
+	sent := findFirst(leader.send, at, from, never,
 		func(r *stagefile.Record) bool { return r.Peer == peer && r.T[stagefile.SendAcked] != 0 })
 	if sent == nil {
 		return c
 	}
 	c.Acked = sent.T[stagefile.SendAcked]
-	p := pathBuilder{notes: n, cursor: sent.T[stagefile.SendBegun]}
+	p := pathBuilder{records: n, cursor: sent.T[stagefile.SendBegun]}
 	f := n.nodes[name]
 	var received, stored *stagefile.Record
 	if f != nil {
 		// Search from the start of the send, because the entry may arrive before the sender records the end of the
 		// send.
-		received = find(f.receive, at, sent.T[stagefile.SendBegun], c.Acked, nil)
+		received = findFirst(f.receive, at, sent.T[stagefile.SendBegun], c.Acked, nil)
 		if received != nil {
-			stored = find(f.store, at, received.T[stagefile.ReceiveBegun], c.Acked, nil)
+			stored = findFirst(f.store, at, received.T[stagefile.ReceiveBegun], c.Acked, nil)
 		}
 	}
 	if received == nil {
@@ -302,7 +302,7 @@ func (n *Notes) replicationTo(leader *node, peer uint8, name string, at position
 		c.Stages = p.nonEmptyStages("send")
 		return c
 	}
-	p.extendTo("send", leader.name, earlier(sent.T[stagefile.SendDone], received.T[stagefile.ReceiveBegun]))
+	p.extendTo("send", leader.name, earlierKnownTime(sent.T[stagefile.SendDone], received.T[stagefile.ReceiveBegun]))
 	p.extendTo("network to "+name, name, received.T[stagefile.ReceiveBegun])
 	p.extendTo("decode", name, received.T[stagefile.ReceiveDecoded])
 	if stored != nil {
@@ -310,14 +310,14 @@ func (n *Notes) replicationTo(leader *node, peer uint8, name string, at position
 		p.appendStages("", n.storeStages(name, stored))
 	}
 	// The follower's timestamp for its response can be later than the time at which the leader read that response.
-	p.extendTo("answer", name, earlier(received.T[stagefile.ReceiveAnswered], c.Acked))
+	p.extendTo("answer", name, earlierKnownTime(received.T[stagefile.ReceiveAnswered], c.Acked))
 	p.extendTo("network to "+leader.name, leader.name, c.Acked)
 	c.Stages = p.nonEmptyStages("send")
 	return c
 }
 
-// earlier returns the earlier of two times, where 0 means unknown. It returns a if either time is unknown.
-func earlier(a, b int64) int64 {
+// earlierKnownTime returns the earlier of two times, where 0 means unknown. It returns a if either time is unknown.
+func earlierKnownTime(a, b int64) int64 {
 	if a > b && b != 0 {
 		return b
 	}

@@ -23,32 +23,32 @@ const (
 	pickSampleSize     = 10_000
 )
 
-// A candidate is an operation that may be included in a sample.
-type candidate struct {
+// A sampleCandidate is an operation that may be included in a sample.
+type sampleCandidate struct {
 	op   history.Op
 	seq  int    // position in the history
 	rank uint64 // a sample keeps the candidates with the lowest ranks
 }
 
-func (c candidate) compare(o candidate) int {
+func (c sampleCandidate) compare(o sampleCandidate) int {
 	return cmp.Or(cmp.Compare(c.rank, o.rank), cmp.Compare(c.seq, o.seq))
 }
 
 // An opSample keeps the lowest-ranked of the operations added to it, up to a limit.
-type sample struct {
-	limit   int
-	seen    int
-	kept    []candidate
-	maxRank uint64 // highest rank that is kept; math.MaxUint64 until a candidate is dropped
+type opSample struct {
+	limit    int
+	numAdded int
+	kept     []sampleCandidate
+	maxRank  uint64 // highest rank that is kept; math.MaxUint64 until a candidate is dropped
 }
 
-func newSample(limit int) *sample { return &sample{limit: limit, maxRank: math.MaxUint64} }
+func newOpSample(limit int) *opSample { return &opSample{limit: limit, maxRank: math.MaxUint64} }
 
 // keptAll reports whether the sample is large enough to keep every candidate.
-func (s *sample) keptAll() bool { return s.seen <= s.limit }
+func (s *opSample) keptAll() bool { return s.numAdded <= s.limit }
 
-func (s *sample) add(c candidate) {
-	s.seen++
+func (s *opSample) add(c sampleCandidate) {
+	s.numAdded++
 	if c.rank > s.maxRank {
 		return
 	}
@@ -58,11 +58,11 @@ func (s *sample) add(c candidate) {
 	}
 }
 
-func (s *sample) trim() {
+func (s *opSample) trim() {
 	if len(s.kept) <= s.limit {
 		return
 	}
-	slices.SortFunc(s.kept, candidate.compare)
+	slices.SortFunc(s.kept, sampleCandidate.compare)
 	clear(s.kept[s.limit:])
 	s.kept = s.kept[:s.limit]
 	s.maxRank = s.kept[s.limit-1].rank
@@ -80,26 +80,26 @@ func sampleRankOfID(id int64) uint64 {
 }
 
 // A summaryGroup identifies the operations that one [Summary] covers: the reads or the writes in one phase.
-type group struct {
+type summaryGroup struct {
 	class  Class
 	period int // index into Notes.summaryRows, or into the spans passed to [Breakdowns]
 }
 
-// A selection holds the samples of operations that are examined.
-type selection struct {
-	groups map[group]*sample // samples for [Notes.Summarize]
+// A sampleSet holds the samples of operations that are examined.
+type sampleSet struct {
+	groups map[summaryGroup]*opSample // samples for [Notes.Summarize]
 	// picked is the sample of the operations that match the [Pick].
-	picked  *sample
-	slowest *sample // the slowest matching operations, which are kept in addition if picked is a random sample
+	picked  *opSample
+	slowest *opSample // the slowest matching operations, which are kept in addition if picked is a random sample
 }
 
 // sampleOps reads the history and fills n.Ops. It keeps up to maxPicked operations that match pick: the slowest if
 // pick.Slowest is set, otherwise a random sample plus the slowest operations. If overview is true, it also keeps a
 // sample of the reads and writes in each phase.
-func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
-	n.selection = selection{map[group]*sample{}, newSample(picks), newSample(initialPickCount(Pick{Slowest: 1}))}
+func (n *Notes) sampleOps(fsys fs.FS, pick Pick, maxPicked int, overview bool) error {
+	n.selection = sampleSet{map[summaryGroup]*opSample{}, newOpSample(maxPicked), newOpSample(initialPickCount(Pick{Slowest: 1}))}
 	n.setPeriods(math.MaxInt64)
-	size := max(minSampleSize, summarySampleTotal/max(1, 2*len(n.rows)))
+	size := max(minSampleSize, summarySampleTotal/max(1, 2*len(n.summaryRows)))
 	last := int64(0)
 	seq := 0
 	err := eachOp(fsys, func(op *history.Op) {
@@ -107,7 +107,7 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 		seq++
 		op.Result = nil // traces do not show results
 		if n.matchesPick(op, pick) {
-			randomRanked, latencyRanked := candidate{*op, seq, sampleRank(op)}, candidate{
+			randomRanked, latencyRanked := sampleCandidate{*op, seq, sampleRank(op)}, sampleCandidate{
 				*op, seq,
 				math.MaxInt64 - uint64(opLatency(op)),
 			}
@@ -122,36 +122,36 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 		if !overview || !isSummarized(op) {
 			return
 		}
-		for i, r := range n.rows {
+		for i, r := range n.summaryRows {
 			if !r.contains(op.Due) {
 				continue
 			}
-			g := group{ClassOf(op.Kind), i}
+			g := summaryGroup{ClassOf(op.Kind), i}
 			s := n.selection.groups[g]
 			if s == nil {
-				s = newSample(size)
+				s = newOpSample(size)
 				n.selection.groups[g] = s
 			}
-			s.add(candidate{*op, seq, sampleRank(op)})
+			s.add(sampleCandidate{*op, seq, sampleRank(op)})
 		}
 	})
 	if err != nil {
 		return err
 	}
 	n.setPeriods(last)
-	var all []candidate
+	var all []sampleCandidate
 	for _, s := range n.selection.groups {
 		s.trim()
 		all = append(all, s.kept...)
 		s.kept = nil
 	}
-	for _, s := range []*sample{n.selection.picked, n.selection.slowest} {
+	for _, s := range []*opSample{n.selection.picked, n.selection.slowest} {
 		s.trim()
 		all = append(all, s.kept...)
 		s.kept = nil
 	}
-	slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.seq, b.seq) })
-	all = slices.CompactFunc(all, func(a, b candidate) bool { return a.seq == b.seq })
+	slices.SortFunc(all, func(a, b sampleCandidate) int { return cmp.Compare(a.seq, b.seq) })
+	all = slices.CompactFunc(all, func(a, b sampleCandidate) bool { return a.seq == b.seq })
 	n.Ops = make([]history.Op, len(all))
 	for i := range all {
 		n.Ops[i] = all[i].op

@@ -18,7 +18,7 @@ import (
 
 // The run has more operations than Read examines. The slowest operations must be exact, the summary must be close to
 // that of all operations, and the number of operations kept must be bounded.
-func TestLongRunsAreSampled(t *testing.T) {
+func TestLongRunIsSampledWithoutLosingSlowestOperations(t *testing.T) {
 	const total, interval = 60_000, 1000 // interval is the time between two operations, in ns
 	rng := rand.New(rand.NewPCG(3, 4))
 	var ops []history.Op
@@ -38,12 +38,12 @@ func TestLongRunsAreSampled(t *testing.T) {
 			r.Code = stagefile.Slow
 		}
 		for j := range r.T {
-			r.T[j] = zero + due + int64(j+1)*10
+			r.T[j] = monotonicZero + due + int64(j+1)*10
 		}
 		notes = r.Append(notes)
 	}
 	files := fstest.MapFS{
-		run.EventsFile:              {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"phase","phase":"baseline"}`+"\n"+`{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d}}`+"\n", zero)},
+		run.EventsFile:              {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"phase","phase":"baseline"}`+"\n"+`{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d}}`+"\n", monotonicZero)},
 		run.PlanFile:                {Data: []byte(`{"schema":"brownout.plan/1"}`)},
 		run.HistoryFile:             {Data: lines},
 		"nodes/n1/notes/stages.bin": {Data: notes},

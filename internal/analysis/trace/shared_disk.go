@@ -43,7 +43,7 @@ func (n *Notes) sharedDiskMessage(now, before Period) string {
 }
 
 // medianFsync returns the node's median fsync latency in p, in ns, or 0 if too few fsyncs were recorded.
-func (nd *node) medianFsync(p Period) float64 {
+func (nd *nodeRecords) medianFsync(p Period) float64 {
 	var took []int64
 	for i := range nd.store {
 		if r := &nd.store[i]; r.T[stagefile.StoreSynced] != 0 && p.Start <= r.T[stagefile.StoreBegun] &&

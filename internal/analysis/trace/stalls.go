@@ -29,7 +29,7 @@ var diskStages = []string{"write", "fsync", "write and sync"}
 
 // firstStallFrom returns the index of the first stall that ends at t or later. The stages of a request are close in
 // time, so the previous result is usually still right.
-func (nd *node) firstStallFrom(t int64) int {
+func (nd *nodeRecords) firstStallFrom(t int64) int {
 	ends := func(i int) bool { return i == len(nd.stalls) || nd.stalls[i].T[stagefile.StillUntil] >= t }
 	if i := nd.lastStallIndex; i > len(nd.stalls) || !ends(i) || (i > 0 && ends(i-1)) {
 		nd.lastStallIndex = sort.Search(len(nd.stalls), ends)

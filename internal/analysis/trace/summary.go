@@ -20,7 +20,7 @@ const (
 	Reads  Class = "reads"
 )
 
-var classes = []Class{Reads, Writes}
+var allClasses = []Class{Reads, Writes}
 
 // ClassOf returns the class of a kind of operation.
 func ClassOf(k history.Kind) Class {
@@ -50,7 +50,7 @@ type Summary struct {
 
 	Increase *Increase `json:"increase,omitempty"` // increase over the baseline; nil if it is within noise
 
-	attributed map[string]float64 // mean duration in ns by stage name, from [Notes.attributedStages]
+	attributedStageNS map[string]float64 // mean duration in ns by stage name, from [Notes.attributedStages]
 }
 
 // An Increase is the rise of the median latency over the baseline, by stage. Decreases are negative, so the stages sum
@@ -66,7 +66,7 @@ type Increase struct {
 // noise from the host.
 const minIncrease = 0.2
 
-const baseline = "baseline"
+const baselinePhase = "baseline"
 
 // The operations around the median are those whose latency lies between these two quantiles.
 const (
@@ -80,14 +80,14 @@ func (n *Notes) Summarize() []Summary {
 	var out []Summary
 	before := map[Class]Summary{}
 	var baselinePeriod Period
-	for i, r := range n.rows {
+	for i, r := range n.summaryRows {
 		p := Period{r.name, r.spanSet[0].Start, r.spanSet[0].End}
-		for _, c := range classes {
-			s, ok := n.summary(group{c, i})
+		for _, c := range allClasses {
+			s, ok := n.summarizeGroup(summaryGroup{c, i})
 			if !ok {
 				continue
 			}
-			if p.Name == baseline {
+			if p.Name == baselinePhase {
 				before[c] = s
 				baselinePeriod = p
 			} else if b, ok := before[c]; ok {
@@ -108,8 +108,8 @@ func (s Summary) increaseOver(before Summary) *Increase {
 	if inc.NS < minIncrease*before.Response {
 		return nil
 	}
-	grown := maps.Clone(s.attributed)
-	for name, ns := range before.attributed {
+	grown := maps.Clone(s.attributedStageNS)
+	for name, ns := range before.attributedStageNS {
 		grown[name] -= ns
 	}
 	for name, ns := range grown {
@@ -167,19 +167,19 @@ func (n *Notes) setPeriods(last int64) {
 		}
 	}
 	n.periods = out
-	n.rows = nil
+	n.summaryRows = nil
 	n.spansByName = map[string]spanSet{}
 	for _, p := range out {
 		name := withoutRepetition(p.Name)
 		s := Span{p.Start, max(p.End, p.Start)}
-		i := slices.IndexFunc(n.rows, func(r summaryRow) bool { return r.name == name })
+		i := slices.IndexFunc(n.summaryRows, func(r summaryRow) bool { return r.name == name })
 		if i < 0 {
-			i = len(n.rows)
-			n.rows = append(n.rows, summaryRow{name: name})
+			i = len(n.summaryRows)
+			n.summaryRows = append(n.summaryRows, summaryRow{name: name})
 		}
-		n.rows[i].spanSet = n.rows[i].with(s)
+		n.summaryRows[i].spanSet = n.summaryRows[i].withSpan(s)
 		for _, word := range append(strings.Fields(p.Name+" "+name), p.Name) {
-			n.spansByName[word] = n.spansByName[word].with(s)
+			n.spansByName[word] = n.spansByName[word].withSpan(s)
 		}
 	}
 }
@@ -187,19 +187,19 @@ func (n *Notes) setPeriods(last int64) {
 // isSummarized reports whether summaries include op: it succeeded, and it is part of the regular load.
 func isSummarized(op *history.Op) bool { return op.Outcome == history.OK && op.Phase == "" }
 
-func (n *Notes) summary(g group) (Summary, bool) {
+func (n *Notes) summarizeGroup(g summaryGroup) (Summary, bool) {
 	sample := n.selection.groups[g]
 	if sample == nil {
 		return Summary{}, false
 	}
-	p := n.rows[g.period]
+	p := n.summaryRows[g.period]
 	var all []*history.Op
 	for i := range n.Ops {
 		op := &n.Ops[i]
 		if !isSummarized(op) || ClassOf(op.Kind) != g.class || !p.contains(op.Due) || sampleRank(op) > sample.maxRank {
 			continue
 		}
-		if r := n.request(op); r != nil && r.Code&stagefile.Slow == 0 {
+		if r := n.findRequestRecord(op); r != nil && r.Code&stagefile.Slow == 0 {
 			all = append(all, op)
 		}
 	}
@@ -207,7 +207,7 @@ func (n *Notes) summary(g group) (Summary, bool) {
 		return Summary{}, false
 	}
 	slices.SortFunc(all, func(a, b *history.Op) int { return cmp.Compare(opLatency(a), opLatency(b)) })
-	out := Summary{Class: g.class, Phase: p.name, N: len(all), Of: sample.seen}
+	out := Summary{Class: g.class, Phase: p.name, N: len(all), Of: sample.numAdded}
 	if !sample.keptAll() {
 		out.Sample = sample.limit
 	}
@@ -219,10 +219,10 @@ func (n *Notes) summary(g group) (Summary, bool) {
 		out.Response += float64(s.latency()) / float64(len(band))
 	}
 	sums := map[string]float64{}
-	out.attributed = map[string]float64{}
+	out.attributedStageNS = map[string]float64{}
 	for _, s := range band {
 		for _, st := range n.attributedStages(s) {
-			out.attributed[st.genericName(s)] += float64(st.Length()) / float64(len(band))
+			out.attributedStageNS[st.genericName(s)] += float64(st.Length()) / float64(len(band))
 		}
 		for _, st := range s.Stages {
 			name := st.genericName(s)
@@ -333,7 +333,7 @@ func (n *Notes) tracedOps(p Pick) (out []*history.Op) {
 	for i := range n.Ops {
 		op := &n.Ops[i]
 		if n.matchesPick(op, p) && (p.Slowest > 0 || sampleRank(op) <= n.selection.picked.maxRank) &&
-			n.request(op) != nil {
+			n.findRequestRecord(op) != nil {
 			out = append(out, op)
 		}
 	}

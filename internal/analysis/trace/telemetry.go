@@ -24,7 +24,7 @@ type cpuSample struct {
 // readTelemetry reads when nodes were throttled and how busy the host was, and marks the stalls that throttling caused.
 func (n *Notes) readTelemetry(fsys fs.FS) error {
 	n.hostCPU = nil
-	n.throttled = map[string]spanSet{}
+	n.throttledSpans = map[string]spanSet{}
 	var used float64 // the series of a sample arrive sorted by name, so the busy time precedes the total
 	err := run.ReadSeries(fsys, func(id run.Series) run.Sink {
 		switch {
@@ -43,7 +43,7 @@ func (n *Notes) readTelemetry(fsys fs.FS) error {
 		count := -1.0
 		return func(t int64, v float64) {
 			if count >= 0 && v > count {
-				n.throttled[id.Node] = n.throttled[id.Node].with(Span{at, t})
+				n.throttledSpans[id.Node] = n.throttledSpans[id.Node].withSpan(Span{at, t})
 			}
 			at = t
 			count = v
@@ -64,7 +64,7 @@ func (n *Notes) markThrottled() {
 		for i := range nd.stalls {
 			r := &nd.stalls[i]
 			noCPU := r.Code == stagefile.NoCPU || r.Code == stagefile.Stopped
-			if noCPU && n.throttled[name].contains(r.T[stagefile.StillFrom]) {
+			if noCPU && n.throttledSpans[name].contains(r.T[stagefile.StillFrom]) {
 				r.Code = throttledCode
 			}
 		}
@@ -74,8 +74,8 @@ func (n *Notes) markThrottled() {
 // A spanSet is a list of non-overlapping spans in ascending order.
 type spanSet []Span
 
-// with returns the set with s added. s must not start before any span in the set.
-func (p spanSet) with(s Span) spanSet {
+// withSpan returns the set with s added. s must not start before any span in the set.
+func (p spanSet) withSpan(s Span) spanSet {
 	if k := len(p) - 1; k >= 0 && s.Start <= p[k].End {
 		p[k].End = max(p[k].End, s.End)
 		return p

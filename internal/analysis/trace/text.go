@@ -11,7 +11,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-var labels = strings.NewReplacer(
+var stageLabelReplacer = strings.NewReplacer(
 	"waits in the client", "client queue", "hand over", "dispatch", "raft takes it", "raft queue",
 	"to the senders", "replication queue", "answer queue", "response queue", "answer", "acknowledge", "wake", "wake-up",
 	"network there", "network out", Unseen, "not recorded", WaitsForCPU, "run-queue wait", Throttled, "CPU throttled",
@@ -20,7 +20,7 @@ var labels = strings.NewReplacer(
 
 // Label returns the name under which a stage is shown in text output. JSON, OTLP, Perfetto and exported tables use the
 // unchanged name.
-func Label(stage string) string { return labels.Replace(stage) }
+func Label(stage string) string { return stageLabelReplacer.Replace(stage) }
 
 // barWidth is the width of a waterfall's bars, in characters.
 const barWidth = 40
@@ -29,18 +29,18 @@ const barWidth = 40
 func (n *Notes) Text(w io.Writer, s *Story) error {
 	var b bytes.Buffer
 	op := &s.Op
-	if n.live {
+	if n.isLive {
 		fmt.Fprintf(&b, "%s %s  took %s%s\n\n", op.Kind, formatCommand(op), quantity.Time(s.latency()),
 			n.duringClause(op.Due))
 	} else {
 		fmt.Fprintf(&b, "op %d  %s %s  %s in %s, due at %.3fs%s\n\n", op.ID, op.Kind, formatCommand(op), op.Outcome,
 			quantity.Time(s.latency()), float64(op.Due)/1e9, n.duringClause(op.Due))
 	}
-	for _, sentence := range n.narrate(s) {
+	for _, sentence := range n.describeRequest(s) {
 		fmt.Fprintf(&b, "  %s\n", sentence)
 	}
 	b.WriteString("\n")
-	waterfall(&b, s.Stages, op.Due, op.Return)
+	drawWaterfall(&b, s.Stages, op.Due, op.Return)
 	if len(s.Copies) > 0 {
 		fmt.Fprintf(&b, "\n  Replication of entry %d%s (quorum: %d of %d)\n",
 			s.Index, n.shardClause(s), s.Quorum, len(s.Copies)+1)
@@ -71,7 +71,7 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 				})
 			}
 		}
-		waterfall(&b, rows, op.Due, end)
+		drawWaterfall(&b, rows, op.Due, end)
 	}
 	_, err := w.Write(b.Bytes())
 	return err
@@ -111,8 +111,8 @@ func (n *Notes) duringClause(t int64) string {
 	return ", during " + strings.Join(slices.Compact(out), ", ")
 }
 
-// narrate describes a request in sentences.
-func (n *Notes) narrate(s *Story) (out []string) {
+// describeRequest describes a request in sentences.
+func (n *Notes) describeRequest(s *Story) (out []string) {
 	addSentence := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
 	took := func(name string) int64 {
 		for _, st := range s.Stages {
@@ -132,7 +132,7 @@ func (n *Notes) narrate(s *Story) (out []string) {
 		addSentence("%s confirmed its leadership in %s and waited %s for the lock before reading.",
 			s.Node, d(took("confirm leadership")), d(took("lock wait")))
 	} else {
-		n.narrateEntry(s, addSentence, took)
+		n.describeLogEntry(s, addSentence, took)
 	}
 	if down := took("downstream"); down > 0 {
 		addSentence("The write-through to the cache queued for %s and took %s.", d(took("downstream queue")), d(down))
@@ -159,14 +159,14 @@ func (s *Story) termClause() string {
 
 // shardClause returns " of shard N", or "" if there is only one shard.
 func (n *Notes) shardClause(s *Story) string {
-	if !n.sharded {
+	if !n.isSharded {
 		return ""
 	}
 	return fmt.Sprintf(" of shard %d", s.Shard)
 }
 
-// narrateEntry describes how a write's log entry was proposed, replicated and applied.
-func (n *Notes) narrateEntry(s *Story, addSentence func(string, ...any), took func(string) int64) {
+// describeLogEntry describes how a write's log entry was proposed, replicated and applied.
+func (n *Notes) describeLogEntry(s *Story, addSentence func(string, ...any), took func(string) int64) {
 	d := quantity.Time
 	others := ""
 	if s.Beside > 0 {
@@ -220,7 +220,7 @@ func (n *Notes) narrateEntry(s *Story, addSentence func(string, ...any), took fu
 }
 
 // drawWaterfall draws one bar for each stage, on a time axis that covers the interval [from, to].
-func waterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
+func drawWaterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
 	nameWidth := 0
 	for _, s := range stages {
 		nameWidth = max(nameWidth, len(Label(s.Name)))
@@ -315,7 +315,7 @@ func (s Summary) describeIncrease(all []Summary) string {
 	const maxStages, targetShare, minQueuedShare = 3, 0.9, 0.05
 	inc := s.Increase
 	var before Summary
-	if i := slices.IndexFunc(all, func(s Summary) bool { return s.Phase == baseline }); i >= 0 {
+	if i := slices.IndexFunc(all, func(s Summary) bool { return s.Phase == baselinePhase }); i >= 0 {
 		before = all[i]
 	}
 	var parts []string
@@ -325,7 +325,7 @@ func (s Summary) describeIncrease(all []Summary) string {
 			break
 		}
 		sum += m.NS
-		own := min(max(s.mean(m.Stage)-before.mean(m.Stage), 0), m.NS)
+		own := min(max(s.stageMean(m.Stage)-before.stageMean(m.Stage), 0), m.NS)
 		if queued := m.NS - own; queued > minQueuedShare*m.NS {
 			parts = append(parts, fmt.Sprintf("%s +%s and +%s queueing behind it",
 				Label(m.Stage), quantity.Time(int64(own)), quantity.Time(int64(queued))))
@@ -337,8 +337,8 @@ func (s Summary) describeIncrease(all []Summary) string {
 		quantity.Time(int64(inc.NS)), 100*inc.Explained, strings.Join(parts, ", "))
 }
 
-// mean returns a stage's mean duration in ns, or 0 if no request passed through the stage.
-func (s Summary) mean(stage string) float64 {
+// stageMean returns a stage's mean duration in ns, or 0 if no request passed through the stage.
+func (s Summary) stageMean(stage string) float64 {
 	if i := slices.IndexFunc(s.Stages, func(m Mean) bool { return m.Stage == stage }); i >= 0 {
 		return s.Stages[i].NS
 	}

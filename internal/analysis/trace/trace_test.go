@@ -16,15 +16,15 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// zero is the host's monotonic time at the run's time zero.
-const zero = int64(5e12)
+// monotonicZero is the host's monotonic time at the run's time zero.
+const monotonicZero = int64(5e12)
 
 // hostTimes converts offsets in µs from the run's time zero into a record's timestamps. A negative offset leaves the
 // timestamp unset.
 func hostTimes(t ...int64) (out [9]int64) {
 	for i, v := range t {
 		if v >= 0 {
-			out[i] = zero + v*1000
+			out[i] = monotonicZero + v*1000
 		}
 	}
 	return out
@@ -65,7 +65,7 @@ func readExampleRun(t testing.TB, recs map[string][]stagefile.Record) *Notes {
 {"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d}}
 {"t_ns":1500000,"type":"fault.fired","fault":"f1","kind":"disk.delay","nodes":["n1"]}
 {"t_ns":9000000,"type":"fault.healed","fault":"f1","kind":"disk.delay"}
-`, zero)},
+`, monotonicZero)},
 		run.PlanFile: {Data: []byte(`{"schema":"brownout.plan/1","load":{"value_bytes":8}}`)},
 		run.HistoryFile: {Data: []byte(`{"op":7,"client":1,"key":"k1","kind":"put","value":"v7","outcome":"ok","due_ns":0,"call_ns":50000,"return_ns":1000000,"node":"n1"}
 {"op":8,"client":1,"key":"k1","kind":"get","result":"v7","outcome":"ok","due_ns":2000000,"call_ns":2005000,"return_ns":2200000,"node":"n1"}
@@ -99,7 +99,7 @@ func formatStages(stages []Stage) string {
 }
 
 // A downstream write is on the critical path only if it finished before the response.
-func TestStoryIncludesWriteThroughOnlyIfAwaited(t *testing.T) {
+func TestTraceIncludesDownstreamWriteOnlyIfResponseWaitedForIt(t *testing.T) {
 	for _, tt := range []struct {
 		begun, done int64
 		want        string
@@ -123,7 +123,7 @@ func TestStoryIncludesWriteThroughOnlyIfAwaited(t *testing.T) {
 	}
 }
 
-func TestStoryListsStagesOfWrite(t *testing.T) {
+func TestTraceOfWriteListsAllStages(t *testing.T) {
 	n := readExampleRun(t, exampleRecords())
 	s := n.Story(&n.Ops[0])
 	want := "client waits in the client 50, client network to n1 50, n1 decode 10, n1 hand over 10, n1 proposal queue 70, n1 encode commands 7, n1 raft takes it 3, " +
@@ -153,7 +153,7 @@ func TestStoryListsStagesOfWrite(t *testing.T) {
 }
 
 // The test adds a log entry with the same index in another shard, slightly earlier.
-func TestStoryIgnoresOtherShards(t *testing.T) {
+func TestTraceIgnoresRecordsOfOtherShards(t *testing.T) {
 	plain, recs := readExampleRun(t, exampleRecords()), exampleRecords()
 	want := formatStages(plain.Story(&plain.Ops[0]).Stages)
 	for node, rs := range exampleRecords() {
@@ -179,7 +179,7 @@ func TestStoryIgnoresOtherShards(t *testing.T) {
 	}
 }
 
-func TestStoryReportsTerm(t *testing.T) {
+func TestTraceTakesRaftTermFromRecordsOrElseLeaderEvents(t *testing.T) {
 	recs := exampleRecords()
 	n := readExampleRun(t, recs)
 	if s := n.Story(&n.Ops[0]); s.Term != 0 {
@@ -203,7 +203,7 @@ func TestStoryReportsTerm(t *testing.T) {
 }
 
 // The test stalls n1 when the request arrives, and exhausts n1's CPU quota during its fsync.
-func TestStallsAreSplitOffStages(t *testing.T) {
+func TestTraceShowsNodeStallsAsSeparateStages(t *testing.T) {
 	recs := exampleRecords()
 	recs["n1"] = append(recs["n1"],
 		stagefile.Record{Kind: stagefile.Still, Code: stagefile.NoCPU, T: hostTimes(60, 105)},
@@ -228,7 +228,7 @@ func TestStallsAreSplitOffStages(t *testing.T) {
 	}
 }
 
-func TestStoryListsStagesOfRead(t *testing.T) {
+func TestTraceOfReadListsAllStages(t *testing.T) {
 	n := readExampleRun(t, exampleRecords())
 	want := "client waits in the client 5, client network to n1 5, n1 decode 10, n1 hand over 10, n1 confirm leadership 70, n1 wake 10, n1 lock wait 10, n1 read 10, n1 answer queue 10, n1 encode and send 10, client network to the client 50"
 	if got := formatStages(n.Story(&n.Ops[1]).Stages); got != want {
@@ -254,7 +254,7 @@ func TestSlowLeaderDiskIsOnCriticalPath(t *testing.T) {
 
 // Even with missing or contradictory records, the stages must cover the time from due to return without gaps. Time that
 // no record explains is named Unseen.
-func TestStagesAlwaysSumToLatency(t *testing.T) {
+func TestTraceStagesCoverLatencyEvenWithCorruptRecords(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -277,7 +277,7 @@ func TestStagesAlwaysSumToLatency(t *testing.T) {
 					case 0:
 						r.T[j] = 0
 					case 1:
-						r.T[j] = zero + rng.Int64N(1_200_000)
+						r.T[j] = monotonicZero + rng.Int64N(1_200_000)
 					}
 				}
 			}
@@ -346,7 +346,7 @@ func TestSummaryStagesSumToLatency(t *testing.T) {
 }
 
 // Without the value size, no write can be matched to its trace record.
-func TestValueSize(t *testing.T) {
+func TestValueSizeComesFromLoadEventOrElsePlan(t *testing.T) {
 	for _, tt := range []struct {
 		event int
 		plan  string
@@ -358,13 +358,13 @@ func TestValueSize(t *testing.T) {
 		if tt.plan != "" {
 			files[run.PlanFile] = &fstest.MapFile{Data: []byte(tt.plan)}
 		}
-		if got, err := valueSize(files, run.LoadStartData{ValueSize: tt.event}); err != nil || got != tt.want {
+		if got, err := paddedValueSize(files, run.LoadStartData{ValueSize: tt.event}); err != nil || got != tt.want {
 			t.Errorf("event %d, plan %q: %d, %v; want %d", tt.event, tt.plan, got, err, tt.want)
 		}
 	}
 }
 
-func TestSelect(t *testing.T) {
+func TestSelectFiltersTracesByIDLatencyKindAndPhase(t *testing.T) {
 	n := readExampleRun(t, exampleRecords())
 	for _, tt := range []struct {
 		pick Pick
@@ -389,7 +389,7 @@ func TestSelect(t *testing.T) {
 	}
 }
 
-func TestPerfettoAndOTLPExports(t *testing.T) {
+func TestPerfettoAndOTLPExportsContainExpectedFields(t *testing.T) {
 	n := readExampleRun(t, exampleRecords())
 	stories := n.Select(Pick{Op: 7})
 	p, err := json.Marshal(NewPerfetto(stories))
@@ -440,7 +440,7 @@ func TestReadFailsWithoutTraceRecords(t *testing.T) {
 }
 
 // One slow disk must be distinguished from a slow host.
-func TestSharedDiskMessage(t *testing.T) {
+func TestSlowFsyncIsBlamedOnHostOnlyIfAllNodesAreSlow(t *testing.T) {
 	before, now := Period{"baseline", 0, 1e9}, Period{"fault", 1e9, 2e9}
 	for _, tt := range []struct {
 		name   string
@@ -452,9 +452,9 @@ func TestSharedDiskMessage(t *testing.T) {
 		{"all, with idle CPUs", 10, 20, 0.5, "but the shared one"},
 		{"all, with busy CPUs", 10, 20, 0.99, "CPUs were 99 % busy"},
 	} {
-		n := &Notes{nodes: map[string]*node{}, hostCPU: []cpuSample{{1e9, 0, 0}, {19e8, tt.busy, 1}}}
+		n := &Notes{nodes: map[string]*nodeRecords{}, hostCPU: []cpuSample{{1e9, 0, 0}, {19e8, tt.busy, 1}}}
 		for name, took := range map[string]int64{"n1": tt.n1, "n2": tt.n2} {
-			nd := &node{name: name}
+			nd := &nodeRecords{name: name}
 			for i := range int64(20) {
 				r := stagefile.Record{Kind: stagefile.Store}
 				r.T[stagefile.StoreBegun], r.T[stagefile.StoreWritten], r.T[stagefile.StoreSynced] = 1+i*1e8, 1+
@@ -475,7 +475,7 @@ func TestSharedDiskMessage(t *testing.T) {
 func TestSummaryTextSeparatesStageTimeFromQueueing(t *testing.T) {
 	const fsync = "leader's log: fsync"
 	all := []Summary{
-		{Class: Writes, Phase: baseline, Stages: []Mean{{fsync, 0.5e6}}},
+		{Class: Writes, Phase: baselinePhase, Stages: []Mean{{fsync, 0.5e6}}},
 		{
 			Class: Writes, Phase: "fault f2 disk.delay", Stages: []Mean{{"proposal queue", 10e6}, {fsync, 20.5e6}},
 			Increase: &Increase{NS: 30e6, Explained: 1, Stages: []Mean{{fsync, 30e6}}},
