@@ -26,36 +26,36 @@ func Rest() time.Duration {
 const maxBurstDuration = 25 * time.Millisecond
 
 // currentBurst is the state of the queries that started together and whose CPU time is measured together.
-var burst struct {
+var currentBurst struct {
 	sync.Mutex
-	began       time.Time
-	open        int           // number of queries in this burst that have not returned
-	restAtStart time.Duration // value of [Rest] when the burst began
+	start            time.Time
+	pending          int           // number of queries in this burst that have not returned
+	unchargedAtStart time.Duration // value of [Rest] when the burst began
 }
 
 // Query calls f, which queries a node and waits for its response, and charges the CPU time to [Telemetry]. A query runs
 // on several goroutines, so no thread's CPU clock covers it. All periodic queries start on the same tick, so they are
 // measured together, as one burst, with the process's CPU clock.
 func Query(f func()) {
-	burst.Lock()
-	if time.Since(burst.began) > maxBurstDuration {
-		burst.began = time.Now()
-		burst.restAtStart = Rest()
-		burst.open = 0
+	currentBurst.Lock()
+	if time.Since(currentBurst.start) > maxBurstDuration {
+		currentBurst.start = time.Now()
+		currentBurst.unchargedAtStart = Rest()
+		currentBurst.pending = 0
 	}
-	began := burst.began
-	burst.open++
-	burst.Unlock()
+	began := currentBurst.start
+	currentBurst.pending++
+	currentBurst.Unlock()
 	f()
-	burst.Lock()
-	defer burst.Unlock()
+	currentBurst.Lock()
+	defer currentBurst.Unlock()
 	if time.Since(began) > maxBurstDuration {
 		return
 	}
-	burst.open--
+	currentBurst.pending--
 	// charge only once per burst, because reading the process's CPU clock iterates over all threads
-	if burst.open == 0 {
+	if currentBurst.pending == 0 {
 		// after this, [Rest] returns currentBurst.unchargedAtStart again
-		Telemetry.Add(max(Rest()-burst.restAtStart, 0))
+		Telemetry.Add(max(Rest()-currentBurst.unchargedAtStart, 0))
 	}
 }
