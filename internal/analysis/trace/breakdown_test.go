@@ -124,8 +124,8 @@ func TestLatencyBreakdownIdentifiesSlowedStageAndNode(t *testing.T) {
 		quorumCompleter string
 		waited          float64
 	}{
-		{"one follower", false, 20e3, "follower: fsync", "n3", "n3", 200e3},
-		{"all followers", true, 300e3, "follower: fsync", "n2", "n2", 480e3},
+		{"one slow follower", false, 20e3, "follower: fsync", "n3", "n3", 200e3},
+		{"all followers slow", true, 300e3, "follower: fsync", "n2", "n2", 480e3},
 	} {
 		files := syntheticRun(400, func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op) {
 			if !slow.contains(due) {

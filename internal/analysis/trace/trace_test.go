@@ -427,8 +427,8 @@ func TestPerfettoAndOTLPExportsContainExpectedFields(t *testing.T) {
 
 func TestReadFailsWithoutTraceRecords(t *testing.T) {
 	for name, files := range map[string]fstest.MapFS{
-		"no load":  {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"run.ended"}`)}},
-		"no notes": {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":5}}`)}},
+		"load never started": {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"run.ended"}`)}},
+		"no trace records":   {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":5}}`)}},
 	} {
 		if _, err := Read(files, Pick{Op: -1}, true); err == nil || !strings.Contains(err.Error(), ErrNoNotes.Error()) {
 			t.Errorf("%s: %v", name, err)
@@ -448,9 +448,9 @@ func TestSlowFsyncIsBlamedOnHostOnlyIfAllNodesAreSlow(t *testing.T) {
 		busy   float64
 		want   string
 	}{
-		{"one", 20, 1, 1, ""},
-		{"all, with idle CPUs", 10, 20, 0.5, "but the shared one"},
-		{"all, with busy CPUs", 10, 20, 0.99, "CPUs were 99 % busy"},
+		{"one slow disk", 20, 1, 1, ""},
+		{"all disks slow, with idle CPUs", 10, 20, 0.5, "but the shared one"},
+		{"all disks slow, with busy CPUs", 10, 20, 0.99, "CPUs were 99 % busy"},
 	} {
 		n := &Notes{nodes: map[string]*nodeRecords{}, hostCPU: []cpuSample{{1e9, 0, 0}, {19e8, tt.busy, 1}}}
 		for name, took := range map[string]int64{"n1": tt.n1, "n2": tt.n2} {
