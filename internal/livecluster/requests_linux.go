@@ -23,7 +23,7 @@ import (
 // own clients do not report their latency to brownout.
 const (
 	probeInterval = 25 * time.Millisecond // time between requests, which cycle through the operation kinds
-	// number of clients that share the requests, so that one blocked request delays no other
+	// numProbeClients is the number of clients that share the requests, so that one blocked request delays no other.
 	numProbeClients     = 8
 	probeRequestTimeout = time.Second
 	numProbeKeys        = 4

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// how often the nodes' latest replies to readiness and leader probes are read
+	// probeReplyPollInterval is how often the nodes' latest replies to readiness and leader probes are read.
 	probeReplyPollInterval = 20 * time.Millisecond
 	// maxRepeatsShown is the number of different raw replies of a node that are shown while their interpretation stays
 	// the same.
