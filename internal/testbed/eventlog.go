@@ -30,7 +30,8 @@ type EventLog struct {
 	clock   clock.Clock
 	started bool
 	sealed  bool
-	// events emitted before Start; their time T is a raw clock reading, not yet relative to the run
+	// buffered holds the events that were emitted before Start. Their time T is a raw clock reading, not yet relative
+	// to the run's time zero.
 	buffered []run.Event
 	onEvent  func(run.Event)
 	err      error

@@ -35,7 +35,7 @@ func TestMaxClustersIsTheLargestCountWithinTheOpenFileLimit(t *testing.T) {
 	for limit := 512; limit <= 4096; limit += 7 {
 		d := openFileDemand{nodes: 3, cpus: 8, hasFaults: true}
 		d.clusters = d.maxClusters(limit)
-		// allow one more file, because maxClusters and checkLimit round in opposite directions
+		// Allow one more file, because maxClusters and checkLimit round in opposite directions.
 		if err := d.checkLimit(limit + 1); err != nil {
 			t.Fatalf("%d clusters: %v", d.clusters, err)
 		}

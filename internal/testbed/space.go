@@ -89,7 +89,7 @@ func (r *Reserve) Release() {
 const (
 	spaceCheckInterval = 200 * time.Millisecond
 	minFreeBytes       = 4 << 20 // the run stops when fewer bytes are free
-	// bytes allocated beyond the end of each file that the run appends to; renewed when half are used
+	// preallocBytes is allocated beyond the end of each file that the run appends to, and again when half is used.
 	preallocBytes          = 2 << 20
 	cleanupReserveBytes    = 256 << 10
 	historyExpansionFactor = 9 // bytes to reserve for history.jsonl for each byte of its compact form, history.bin
@@ -233,7 +233,7 @@ func (g *SpaceGuard) Release() {
 	for name := range g.preallocatedEnd {
 		path := filepath.Join(g.dir, name)
 		if st, err := os.Stat(path); err == nil {
-			// truncating to the current size frees the blocks preallocated beyond the end
+			// Truncating a file to its current size frees the blocks that were preallocated beyond its end.
 			_ = os.Truncate(path, st.Size())
 		}
 	}
