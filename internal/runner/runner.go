@@ -41,7 +41,7 @@ type Options struct {
 	Source []byte // scenario text; stored with the run
 	Dir    string // run directory; must be empty or missing
 	ID     string // run id from NewID
-	// the directory of runs in which "latest" and "brownout ls" find this run, wherever Dir is; may be ""
+	// Store is the directory of runs in which "latest" and "brownout ls" find this run, wherever Dir is. It may be "".
 	Store    string
 	Watch    bool // check consistency during the run, and stop at the first violation
 	KeepData bool // keep the nodes' data even if the run passes
@@ -50,7 +50,7 @@ type Options struct {
 	FileOps  bool // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
 
 	Pair *session.Pair // links the two runs of an A/B comparison; nil for a single run
-	// if set, each part of the timeline starts as soon as the store has recovered from the previous part
+	// Trials, if set, makes each part of the timeline start as soon as the store has recovered from the previous part.
 	Trials *plan.Trials
 
 	// Each of the following callbacks and channels may be nil.

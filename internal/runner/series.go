@@ -152,7 +152,7 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 		return fmt.Errorf("try saved disks: %w", err)
 	}
 	if first >= quickStartThreshold && len(o.Plan.Target.Setup) == 0 {
-		// use the longer time, because the starts of real runs also pay the overhead of slowfs
+		// Use the longer time, because the starts of real runs also pay the overhead of slowfs.
 		first = max(first, saved.firstStartDuration)
 	}
 	times := fmt.Sprintf("%.1fs, against %.1fs for a first start", copied.Seconds(), first.Seconds())
