@@ -34,7 +34,7 @@ func newCgroupNamespace() (*os.File, error) {
 	}
 	defer func() {
 		_ = syscall.Kill(pid, syscall.SIGKILL) // cannot fail for a child that has not been reaped
-		// if the wait is interrupted, initProcess.reapChildren collects the child
+		// If the wait is interrupted, initProcess.reapChildren collects the child.
 		_, _ = syscall.Wait4(pid, nil, 0, nil)
 	}()
 	return os.Open(fmt.Sprintf("/proc/%d/ns/cgroup", pid))

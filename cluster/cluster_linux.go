@@ -27,7 +27,7 @@ import (
 // Its methods are safe for concurrent use, and it calls Config.Emit for one event at a time.
 type Cluster struct {
 	restartHooks atomic.Pointer[RestartHooks]
-	// how the containers' writable layers are stored; nil until a container has started
+	// layerKind records how the containers' writable layers are stored. It is nil until a container has started.
 	layerKind atomic.Pointer[layerKind]
 
 	cfg          Config

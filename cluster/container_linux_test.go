@@ -318,7 +318,7 @@ func TestBindMountCopySkipsRunDirectoriesAndRejectsLargeTrees(t *testing.T) {
 	if entries, err := os.ReadDir(to + "/runs/1"); err != nil || len(entries) > 0 {
 		t.Errorf("the copy of a run has %v, %v", entries, err)
 	}
-	// a run creates this directory before it creates its nodes' directories
+	// A run creates this directory before it creates its nodes' directories.
 	shared := filepath.Join(from, "runs/2", sharedBindsDir)
 	must(t, os.MkdirAll(shared, 0o755))
 	must(t, (&treeCopier{limitSize: true}).copy(from, shared+"/copy"))
@@ -354,7 +354,7 @@ func TestPowerLossDropsUnsyncedDataInContainerLayerAndSharedVolume(t *testing.T)
 	must(t, n.KeepForLoss(ctx, *cfg.Keep))
 	const files = "/new/f /var/lib/f /one/f"
 	wantOutput(t, n, "for f in "+files+"; do echo kept > $f; sync $f; echo lost >> $f; done", "")
-	// the sleeps are needed because file modification times have a coarse resolution
+	// The sleeps are needed because file modification times have a coarse resolution.
 	wantOutput(t, n, "sleep 0.02; echo x > /both/f; echo x > /lib/f; sleep 0.02", "")
 	must(t, n.Kill(ctx, syscall.SIGKILL))
 	_, err := n.LoseDisk(ctx, -1)

@@ -185,7 +185,7 @@ func supervisorLeftovers(pid int) []string {
 			found = append(found, fmt.Sprintf("process %s %q", d.Name(), cmd))
 		}
 	}
-	// the first pattern matches the layout of cgroup v2, the second that of v1
+	// The first pattern matches the layout of cgroup v2, and the second that of v1.
 	for _, at := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/*"} {
 		groups, _ := filepath.Glob(fmt.Sprintf("%s/bo-crash-%d-*", at, pid))
 		found = append(found, groups...)

@@ -190,7 +190,7 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 	for i, slot := range slots {
 		if imp := slot.wireImpairment(); imp != p.slots[i].wireImpairment() {
 			err := s.wire.SetStage(ctx, pair[0], pair[1], i+1, imp)
-			// an error of the link emulator must not prevent the removal of a fault
+			// An error of the link emulator must not prevent the removal of a fault.
 			if err != nil && slot.action() == bpf.Wire {
 				return err
 			}

@@ -60,7 +60,7 @@ func TestNodeWithAnImageSeesItsFilesInsteadOfTheHostsPrograms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// ldd fails for a static binary, which needs no libraries
+	// Ignore the error: ldd fails for a static binary, which needs no libraries.
 	list, _ := exec.CommandContext(t.Context(), "ldd", exe).Output()
 	for word := range strings.FieldsSeq(string(list)) {
 		if lib, err := os.ReadFile(word); err == nil && filepath.IsAbs(word) {

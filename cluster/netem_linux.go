@@ -277,7 +277,7 @@ func jitterQuantiles(d wire.Dist) []float64 {
 		case wire.Normal:
 			table[i] = math.Sqrt2 * math.Erfinv(2*p-1)
 		case wire.Pareto:
-			// a Pareto distribution with shape 3 and scale 1 has mean 3/2 and standard deviation sqrt(3)/2
+			// A Pareto distribution with shape 3 and scale 1 has mean 3/2 and standard deviation sqrt(3)/2.
 			table[i] = (math.Cbrt(1/(1-p)) - 1.5) / (math.Sqrt(3) / 2)
 		default:
 			table[i] = 2*p - 1

@@ -26,9 +26,9 @@ type Node struct {
 
 	instance Instance
 
-	// address at which network faults are verified; set only with [Config.NewAddresses]
+	// probeIP is the fixed address at which network faults are verified. It is set only with [Config.NewAddresses].
 	probeIP netip.Addr
-	// the node's addresses after each address change; set only with [Config.NewAddresses]
+	// reservedAddrs holds the node's addresses after each address change. It is set only with [Config.NewAddresses].
 	reservedAddrs [][]netip.Prefix
 	addrChanges   atomic.Int32 // number of address changes so far
 	// publishedAddrChanges is the value of addrChanges at the node's latest start. It selects the addresses to which

@@ -21,7 +21,8 @@ type oomWatcher struct {
 	// previous and last are the two latest readings of the cgroup's OOM counters. The kernel counts that the memory
 	// limit was hit before it counts the resulting kill, so a reading may fall between those two increments.
 	previous, last cgroup.OOM
-	// number of OOM kills to ignore because they hit brownout's probe; see [Node.AllowProbeKill]
+	// allowedProbeKills is the number of OOM kills to ignore because they hit brownout's own probe process; see
+	// [Node.AllowProbeKill].
 	allowedProbeKills uint64
 }
 

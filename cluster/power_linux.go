@@ -43,7 +43,7 @@ func (n *Node) PowerOn() error {
 	if !b.poweredOff {
 		return nil
 	}
-	// do this while the node's frames are still dropped, because the kernel sends an RST for each socket
+	// Destroy the sockets while the node's frames are still dropped, because the kernel sends an RST for each.
 	err := n.destroyOrphanedSockets()
 	if err == nil && b.cluster.cfg.ResetClients {
 		n.resetClientConnections()

@@ -29,7 +29,7 @@ type request struct {
 	Offset time.Duration  `json:"offset_ns,omitempty"` // offset of the target's monotonic and boot clocks
 	Rules  *faultfs.Rules `json:"rules,omitempty"`
 	PID    int            `json:"pid,omitempty"`
-	// ID of a one-off command, or of a trigger that pauses a file operation
+	// Job is the ID of a one-off command, or of a trigger that pauses a file operation.
 	Job int64 `json:"job,omitempty"`
 	// Torn is, for verbLosePower, the fraction of each file's last write that survives. For verbTrackUnsynced, any
 	// non-nil value enables such partial writes.
@@ -37,7 +37,7 @@ type request struct {
 	Brief bool     `json:"brief,omitempty"` // for verbDiskStats: omit the latency histograms
 	// Names makes verbLosePower and verbTrackUnsynced include the directory entries whose directory was not synced.
 	Names bool `json:"names,omitempty"`
-	// for verbLosePower: a file that has grown keeps its size, and the lost part reads as zeros
+	// Zeros makes verbLosePower keep the size of a file that has grown. The lost part then reads as zeros.
 	Zeros bool `json:"zeros,omitempty"`
 
 	Trigger *faultfs.Trigger   `json:"trigger,omitempty"` // for verbArmTrigger: selects the file operation to pause
@@ -85,7 +85,7 @@ type sandboxSpec struct {
 	Keep  *faultfs.Keep `json:"keep,omitempty"`  // kinds of unsynced changes to track from the start; may be nil
 	Show  []string      `json:"show,omitempty"`  // host files and directories to mount at the same path
 	Image string        `json:"image,omitempty"` // root directory that replaces the host's programs; optional
-	// number of cgroup v1 tasks files that init inherits, starting at fdFirstTasksFile
+	// Joins is the number of cgroup v1 tasks files that init inherits, starting at fdFirstTasksFile.
 	Joins int  `json:"joins"`
 	Into  bool `json:"into"` // whether the inherited descriptor fdCgroup is a cgroup v2 directory
 
@@ -130,7 +130,7 @@ type response struct {
 	Own    map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
 	Loss   *faultfs.Loss              `json:"loss,omitempty"`
 	Result *ExecResult                `json:"result,omitempty"`
-	// for verbStart: how a container's writable layer is stored
+	// Layer is set for verbStart, and describes how a container's writable layer is stored.
 	Layer rootLayer `json:"layer,omitzero"`
 	Exit  *exitInfo `json:"exit,omitempty"` // notification that the target has exited
 	Disk  string    `json:"disk,omitempty"` // notification with the reason why slowfs exited
@@ -141,7 +141,7 @@ type response struct {
 	ProbeCPU time.Duration `json:"probe_cpu_ns,omitempty"`
 
 	Held *heldCall `json:"held,omitempty"` // notification that a trigger has paused a file operation
-	// for verbReleaseTrigger: number of file operations that matched the trigger
+	// Matched is the result of verbReleaseTrigger: the number of file operations that matched the trigger.
 	Matched int             `json:"matched,omitempty"`
 	FileOps []faultfs.Tally `json:"file_ops,omitempty"`
 

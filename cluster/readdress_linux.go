@@ -79,7 +79,7 @@ func (s *Switch) replaceAddresses(ctx context.Context, index int, portNS *os.Fil
 	err := link.Sysctl(portNS,
 		// Without promote_secondaries, removing the old address would also remove the new one.
 		link.Setting{Path: conf + "/promote_secondaries", Value: "1"},
-		// a new namespace inherits the host's forwarding setting, which may be on
+		// A new namespace inherits the host's forwarding setting, which may be on.
 		link.Setting{Path: conf + "/forwarding", Value: "0"})
 	if err != nil {
 		return err

@@ -329,7 +329,7 @@ func notReadyReason(st Status) string {
 	if st.Err != nil {
 		why = st.Err.Error()
 	}
-	// join the last lines of output, because a verdict quotes only the first line
+	// Join the command's last lines of output, because a run's verdict quotes only the first line of the error.
 	if e, ok := errors.AsType[*StepError](st.Err); ok {
 		short := *e
 		lines := strings.Split(strings.TrimSpace(e.Result.Tail), "\n")

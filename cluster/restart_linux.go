@@ -89,7 +89,7 @@ func (n *Node) restart(t *targetProcess, wait time.Duration) bool {
 	b.startCount++
 	startCount := b.startCount
 	b.mu.Unlock()
-	// no timeout is needed: the call returns if the sandbox exits
+	// No timeout is needed: the call returns if the sandbox exits.
 	if err := n.execute(context.Background(), t); err != nil {
 		if !b.cluster.isGoingDown() {
 			n.emit(run.Event{Type: run.TestbedFailed}.WithError(fmt.Errorf("restart %s: %w", n.name, err)))

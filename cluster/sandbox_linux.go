@@ -41,7 +41,7 @@ type sandbox struct {
 	cpus        []int // the CPUs on which the node runs when no fault is active
 
 	container *containerSpec // nil if the node runs a program of the host
-	// set if the last prepareDisk did not finish; needs no lock, because starts never overlap
+	// prepareIncomplete is set if the last prepareDisk did not finish. It needs no lock, because starts never overlap.
 	prepareIncomplete bool
 
 	remountCounter atomic.Int64 // incremented when a remount of the disk begins and when it ends

@@ -47,7 +47,7 @@ func SaveDisks(ctx context.Context, cfg Config, copyGroups []Group) (first, copi
 	cfg.Ready = 2*first + 5*time.Second
 	copied, err = withCluster(ctx, cfg, func(c *Cluster) error {
 		present := c.filesOutsideDisks()
-		// in reverse order, a missing file is reported before its directory
+		// Iterate in reverse order, so that a missing file is reported before its directory.
 		for _, file := range slices.Backward(needed) {
 			if !hasFile(present, file) {
 				return fmt.Errorf("only a first start creates %s, which is not on the node's disk", file)

@@ -167,7 +167,7 @@ func (u sharedMount) moveToDisk(all []sharedMount) error {
 			if o.node == u.node {
 				o.Host = ""
 				o.From = at
-				// the source is needed to copy a bind mount again onto an empty disk
+				// The source path is needed to copy a bind mount again onto an empty disk.
 				o.Source = filepath.Join(own.Source, own.Subpath)
 			}
 		case isWithin(u.path, o.path):

@@ -21,7 +21,7 @@ const minHolePunchFileBytes = 1 << 20
 // If evict is set, it also frees unwritten space that was read. That starts a write-back, which a removal of the files
 // would have to wait for.
 func punchHoles(data string, evict bool) {
-	// these files were kept only so that a power loss could restore them
+	// These deleted files were kept only so that a power loss could restore them.
 	_ = os.RemoveAll(filepath.Join(data, faultfs.Trash))
 	_ = filepath.WalkDir(data, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {

@@ -59,7 +59,7 @@ func (in *initProcess) startCommand(req request, stdout, stderr uintptr) (pid in
 	argv := launcherArgv
 	inNodeCgroup := req.Verb == verbExec || req.Verb == verbStart
 	if inNodeCgroup {
-		// the launcher process sets the limit on open files, because in init it would also limit slowfs
+		// The launcher process sets the limit on open files, because in init the limit would also apply to slowfs.
 		l.Files = s.Files
 	}
 	useLauncher := l.Container != nil || l.Files > 0 || req.Verb == verbExec || mayUseDisk(l) || in.clock.skewed

@@ -203,7 +203,7 @@ func TestNetworkDelayAppliesInOneDirectionAndCanBeRemoved(t *testing.T) {
 		if len(got) != 20 {
 			t.Fatalf("%s: %d of 20 answered", tt.name, len(got))
 		}
-		// BenchmarkDelayError measures how far the delay exceeds the request
+		// The upper bound is loose. BenchmarkDelayError measures how far the delay exceeds the request.
 		if got[0] < tt.min || got[0] >= tt.min+delay {
 			t.Errorf("%s: least RTT = %v, want %v and little more", tt.name, got[0], tt.min)
 		}

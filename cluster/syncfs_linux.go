@@ -75,7 +75,7 @@ func fsyncMain(files []string) int {
 		if err != nil { // the file was removed
 			continue
 		}
-		// EINVAL means that the mapping has no real file, such as /[aio]
+		// Ignore EINVAL, which a mapping without a real file returns, such as /[aio].
 		if err := f.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) {
 			errno = errnoOf(err)
 		}

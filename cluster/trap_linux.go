@@ -26,7 +26,8 @@ type syscallTrap struct {
 	rulesChanged atomic.Pointer[chan struct{}] // closed and replaced when the rules change
 	counts       map[faultfs.Op]*faultfs.OwnCounts
 	syncfs       func(tid int) syscall.Errno // implements syncfs(2) and sync(2); nil if those calls go to the kernel
-	// why the filter could not be installed; set only if it is needed just for syncfs
+	// installErr is the reason why the seccomp filter could not be installed. It is set only for a filter that
+	// intercepts nothing but syncfs(2) and sync(2).
 	installErr error
 }
 

@@ -172,7 +172,7 @@ func (c *treeCopier) copyDir(from, to string) error {
 	entries, err := os.ReadDir(from)
 	for _, e := range entries {
 		err := c.copy(filepath.Join(from, e.Name()), filepath.Join(to, e.Name()))
-		// a series of runs may remove its run directories during the copy
+		// A series of runs may remove its run directories during the copy.
 		vanished := c.limitSize && errors.Is(err, fs.ErrNotExist)
 		if err != nil && !vanished {
 			return err

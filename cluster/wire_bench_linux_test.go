@@ -148,7 +148,7 @@ func BenchmarkWireFrames(b *testing.B) {
 			echoed := func() (uint64, time.Duration) { return echo.frames.Load(), time.Duration(echo.cpuNanos.Load()) }
 			var n [2]uint64
 			var cpu [2]time.Duration
-			// keep one rate per iteration, because another process sometimes takes the sender's CPU
+			// Keep one rate per iteration, because another process sometimes takes the sender's CPU.
 			var rates [2][]float64
 			for b.Loop() {
 				for i, count := range []func() (uint64, time.Duration){wired, echoed} {
@@ -282,7 +282,7 @@ func BenchmarkWireCPU(b *testing.B) {
 // measures that fraction at the receiver. Each case runs twice with the same seed.
 func BenchmarkShares(b *testing.B) {
 	const n = 20_000
-	// longer than any host stall, so a datagram that arrives sooner was reordered
+	// The delay is longer than a stall of the host, so a datagram that arrives sooner was reordered.
 	const reorderDelay = 50 * time.Millisecond
 	for _, bb := range []struct {
 		name        string
