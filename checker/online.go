@@ -149,11 +149,11 @@ func lastValuePart(v *string) string {
 // recordVersion extends the time span of the version that token identifies, with o's call time and with ret, the time
 // by which the version existed. If the version then contradicts another version, it returns an explanation and true.
 func (c *Online) recordVersion(k *onlineKey, o *history.Op, token string, ret int64) (string, bool) {
-	z := k.spans[token]
-	if z == nil {
+	span := k.spans[token]
+	if span == nil {
 		token = strings.Clone(token) // do not retain the long value that token may be a suffix of
-		z = &versionSpan{token: token, minReturn: timeNever, maxCall: math.MinInt64}
-		k.spans[token] = z
+		span = &versionSpan{token: token, minReturn: timeNever, maxCall: math.MinInt64}
+		k.spans[token] = span
 		c.spanQueue = append(c.spanQueue, queuedSpan{k, token})
 		if len(c.spanQueue) > maxOnlineVersions {
 			delete(c.spanQueue[0].key.spans, c.spanQueue[0].token)
@@ -161,38 +161,38 @@ func (c *Online) recordVersion(k *onlineKey, o *history.Op, token string, ret in
 			c.spanQueue = c.spanQueue[1:]
 		}
 	}
-	z.minReturn = min(z.minReturn, ret)
-	z.maxCall = max(z.maxCall, o.Call)
-	if z.minReturn == timeNever {
+	span.minReturn = min(span.minReturn, ret)
+	span.maxCall = max(span.maxCall, o.Call)
+	if span.minReturn == timeNever {
 		return "", false
 	}
-	k.addToBucket(z, max(min(maxBucketsPerKey, maxTotalBuckets/len(c.keys)), minBucketsPerKey))
-	other := k.findContradiction(z)
+	k.addToBucket(span, max(min(maxBucketsPerKey, maxTotalBuckets/len(c.keys)), minBucketsPerKey))
+	other := k.findContradiction(span)
 	if other == nil {
 		return "", false
 	}
 	return fmt.Sprintf("%s: %s and %s must each precede the other, as operation %d shows (%s by client %d)",
-		o.Key, versionSpanName(z), versionSpanName(other), o.ID, o.Kind, o.Client), true
+		o.Key, versionSpanName(span), versionSpanName(other), o.ID, o.Kind, o.Client), true
 }
 
-func versionSpanName(z *versionSpan) string {
-	if z.token == "" {
+func versionSpanName(span *versionSpan) string {
+	if span.token == "" {
 		return "absent"
 	}
-	return fmt.Sprintf("%q", z.token)
+	return fmt.Sprintf("%q", span.token)
 }
 
 // findContradiction returns a version such that it and z must each precede the other, or nil if there is none.
-func (k *onlineKey) findContradiction(z *versionSpan) *versionSpan {
-	if first := k.spans[""]; first != z && !k.mayHaveBeenDeleted && spansContradict(z, first) {
+func (k *onlineKey) findContradiction(span *versionSpan) *versionSpan {
+	if first := k.spans[""]; first != span && !k.mayHaveBeenDeleted && spansContradict(span, first) {
 		return first
 	}
 	for i := len(k.buckets) - 1; i >= 0; i-- {
-		if k.buckets[i].maxCall <= z.minReturn {
+		if k.buckets[i].maxCall <= span.minReturn {
 			continue // no operation in this bucket was called after version z existed
 		}
 		for _, other := range k.buckets[i].latestCalled {
-			if other != nil && other != z && spansContradict(z, other) {
+			if other != nil && other != span && spansContradict(span, other) {
 				return other
 			}
 		}
@@ -207,11 +207,11 @@ func spansContradict(a, b *versionSpan) bool {
 
 // addToBucket adds version z to the bucket for its minReturn, where findContradiction can find it. The key keeps at
 // most bucketLimit buckets, and drops the oldest.
-func (k *onlineKey) addToBucket(z *versionSpan, bucketLimit int) {
-	if z.minReturn == math.MinInt64 {
+func (k *onlineKey) addToBucket(span *versionSpan, bucketLimit int) {
+	if span.minReturn == math.MinInt64 {
 		return
 	}
-	at := z.minReturn / bucketWidthNs
+	at := span.minReturn / bucketWidthNs
 	i := len(k.buckets)
 	for i > 0 && k.buckets[i-1].index > at {
 		i--
@@ -233,17 +233,17 @@ func (k *onlineKey) addToBucket(z *versionSpan, bucketLimit int) {
 		}
 	}
 	b := &k.buckets[i-1]
-	b.maxCall = max(b.maxCall, z.maxCall)
+	b.maxCall = max(b.maxCall, span.maxCall)
 	top := &b.latestCalled
 	switch {
-	case top[0] == z || top[1] == z:
+	case top[0] == span || top[1] == span:
 	case top[0] == nil:
-		top[0] = z
+		top[0] = span
 	case top[1] == nil:
-		top[1] = z
-	case top[0].maxCall < top[1].maxCall && top[0].maxCall < z.maxCall:
-		top[0] = z
-	case top[0].maxCall >= top[1].maxCall && top[1].maxCall < z.maxCall:
-		top[1] = z
+		top[1] = span
+	case top[0].maxCall < top[1].maxCall && top[0].maxCall < span.maxCall:
+		top[0] = span
+	case top[0].maxCall >= top[1].maxCall && top[1].maxCall < span.maxCall:
+		top[1] = span
 	}
 }

@@ -298,7 +298,7 @@ func searchOrderedLinearization(ops []op, before []int32, l *checkBudget, until 
 		*modelOp
 		// waitBit is the bit in done that must be set before this operation, and doneBit is the bit that this operation
 		// sets. Each is -1 if there is none.
-		waitBit, bit int
+		waitBit, doneBit int
 	}
 	t := newValueInterner()
 	bits := map[int32]int{}
@@ -322,9 +322,9 @@ func searchOrderedLinearization(ops []op, before []int32, l *checkBudget, until 
 			}
 			w.cacheEntries++
 			done := now.done
-			if o.bit >= 0 {
+			if o.doneBit >= 0 {
 				b := []byte(done)
-				b[o.bit/8] |= 1 << (o.bit % 8)
+				b[o.doneBit/8] |= 1 << (o.doneBit % 8)
 				done = string(b)
 			}
 			return true, ordered{next, done}
@@ -336,8 +336,8 @@ func searchOrderedLinearization(ops []op, before []int32, l *checkBudget, until 
 		if before[i] >= 0 {
 			o.waitBit = bits[before[i]]
 		}
-		if bit, waited := bits[int32(i)]; waited {
-			o.bit = bit
+		if doneBit, waited := bits[int32(i)]; waited {
+			o.doneBit = doneBit
 		}
 		in[i] = porcupine.Operation{ClientId: ops[i].Client, Input: o, Call: ops[i].Call, Return: ops[i].ret}
 	}
