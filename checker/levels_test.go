@@ -9,7 +9,7 @@ import (
 	"brownout/internal/history"
 )
 
-// byClient sets the client and the node of the script's last operation.
+// byClient sets the client and the node of the last operation.
 func (s *testHistory) byClient(client int, node string) *testHistory {
 	o := &s.ops[len(s.ops)-1]
 	o.Client, o.Node = client, node

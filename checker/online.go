@@ -182,14 +182,15 @@ func versionSpanName(span *versionSpan) string {
 	return fmt.Sprintf("%q", span.token)
 }
 
-// findContradiction returns a version such that it and z must each precede the other, or nil if there is none.
+// findContradiction returns a version such that it and the version of span must each precede the other, or nil if there
+// is none.
 func (k *onlineKey) findContradiction(span *versionSpan) *versionSpan {
 	if first := k.spans[""]; first != span && !k.mayHaveBeenDeleted && spansContradict(span, first) {
 		return first
 	}
 	for i := len(k.buckets) - 1; i >= 0; i-- {
 		if k.buckets[i].maxCall <= span.minReturn {
-			continue // no operation in this bucket was called after version z existed
+			continue // no operation in this bucket was called after the version existed
 		}
 		for _, other := range k.buckets[i].latestCalled {
 			if other != nil && other != span && spansContradict(span, other) {
@@ -205,8 +206,8 @@ func spansContradict(a, b *versionSpan) bool {
 	return a.minReturn < b.maxCall && b.minReturn < a.maxCall
 }
 
-// addToBucket adds version z to the bucket for its minReturn, where findContradiction can find it. The key keeps at
-// most bucketLimit buckets, and drops the oldest.
+// addToBucket adds a version's span to the bucket for its minReturn, where findContradiction can find it. The key keeps
+// at most bucketLimit buckets, and drops the oldest.
 func (k *onlineKey) addToBucket(span *versionSpan, bucketLimit int) {
 	if span.minReturn == math.MinInt64 {
 		return

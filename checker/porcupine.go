@@ -26,7 +26,7 @@ type checkBudget struct {
 	ctx             context.Context
 	deadline        time.Time
 	baseHeapBytes   uint64                 // the size of the heap objects at the start of the check, in bytes
-	memoryLimit     func() memoryAllowance // returns the memory that the searches may add to baseHeap
+	memoryLimit     func() memoryAllowance // returns the memory that the searches may add to baseHeapBytes
 	explainTimeLeft *atomic.Int64          // the time that remains for explanations, in ns
 }
 
