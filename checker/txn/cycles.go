@@ -29,6 +29,7 @@ type cycleSearch struct {
 	edgesExamined  int // the number of edges that the breadth-first searches have examined
 }
 
+// acyclicComponent is the entry in cycleSearch.component for a state that is not part of any cycle.
 const acyclicComponent = math.MinInt32
 
 // findCycles searches each level for cycles, from the strongest down, and stops at the first level that has none.

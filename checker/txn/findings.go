@@ -36,6 +36,7 @@ var (
 // small.
 type anomalyExample struct {
 	anomalyClass
+	// size ranks the examples of a class: a smaller example is clearer. For a cycle, it is the number of transactions.
 	size       int
 	detectedAt int64
 	explain    func() checker.Conflict

@@ -44,7 +44,8 @@ type Transaction struct {
 
 // A Step appends Value to the list of Key, or reads List from it. Lists start empty.
 type Step struct {
-	Key    string
+	Key string
+	// Append is set if the step appends, and clear if it reads.
 	Append bool
 	Value  int64   // the value to append, which must be unique among the appends to the key
 	List   []int64 // the list that was read; ignored unless the transaction's outcome is OK
