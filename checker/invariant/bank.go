@@ -12,6 +12,7 @@ import (
 // A BankOp is a read of all accounts, or a transfer between two of them.
 type BankOp struct {
 	Op
+	// Read is set for a read, and clear for a transfer.
 	Read     bool
 	Accounts []Account // the balances that a read returned
 }

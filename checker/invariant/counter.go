@@ -13,7 +13,8 @@ import (
 // A CounterOp adds a value, which may be negative, to the counter of a key, or reads it. Counters start at 0.
 type CounterOp struct {
 	Op
-	Key   string
+	Key string
+	// Read is set if the operation reads Value, and clear if it adds Value.
 	Read  bool
 	Value int64
 }

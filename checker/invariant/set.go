@@ -11,7 +11,8 @@ import (
 // A SetOp adds elements to the set of a key, or reads all of them. Sets start empty.
 type SetOp struct {
 	Op
-	Key      string
+	Key string
+	// Read is set if the operation reads Elements, and clear if it adds them.
 	Read     bool
 	Elements []string
 }
