@@ -56,8 +56,8 @@ func Resumable[T any](dir string, want shard.Identity, read func(string) (T, sha
 // runDirPattern matches the directories of a search's runs and reproductions.
 var runDirPattern = regexp.MustCompile(`^(run|try)-\d+$`)
 
-// judgeUnfinishedRuns judges the runs that a killed search left behind. A run with a violation becomes a pending failure,
-// and the other runs are removed.
+// judgeUnfinishedRuns judges the runs that a killed search left behind. A run with a violation becomes a pending
+// failure, and the other runs are removed.
 func (l *Lab) judgeUnfinishedRuns(ctx context.Context, all *Findings) error {
 	entries, _ := os.ReadDir(l.Dir) // Ignore the error. If the directory is unusable, the first run reports that.
 	for _, e := range entries {
