@@ -33,9 +33,9 @@ func (s Shard) Dir(campaignDir string) string {
 	return fmt.Sprintf("%s-%dof%d", campaignDir, s.I, s.Of)
 }
 
-// schedulerEnvVars lists the environment variables in which job schedulers give a job's shard index and the number of shards.
-// Kubernetes does not pass the number to a job's pods, and GitHub exposes these values only to the workflow file, so
-// they need brownout's own variables.
+// schedulerEnvVars lists the environment variables in which job schedulers give a job's shard index and the number of
+// shards. Kubernetes does not pass the number to a job's pods, and GitHub exposes these values only to the workflow
+// file, so they need brownout's own variables.
 var schedulerEnvVars = []struct {
 	index, count string
 	firstVar     string // the variable that holds the first index, if there is one
