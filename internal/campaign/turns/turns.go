@@ -14,8 +14,8 @@ const (
 	Stretch = 4 * time.Second
 )
 
-// slowSettlingKinds lists the fault kinds, or their prefixes, whose effects outlast the fault: backlogs, reclaimed pages, a
-// large heap, or a node that has to catch up.
+// slowSettlingKinds lists the fault kinds, or their prefixes, whose effects outlast the fault: backlogs, reclaimed
+// pages, a large heap, or a node that has to catch up.
 var slowSettlingKinds = []string{"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.", "process.kill"}
 
 // Settle returns how long the effects of a fault kind may last after it ends.
