@@ -226,8 +226,8 @@ func (r *recordedRun) verifyDelay(out *Resource, subject plan.Subject, t trialSe
 }
 
 // trimmedMean returns the mean without the lowest and the highest fifth, which a stall of the host may have caused, and
-// the half-width of its confidence interval (Tukey and McLaughlin). A few values can understate noise, so their variance
-// is pooled with that of the expected standard deviation sd.
+// the half-width of its confidence interval (Tukey and McLaughlin). A few values can understate noise, so their
+// variance is pooled with that of the expected standard deviation sd.
 func trimmedMean(values []float64, sd float64) (mean, half float64) {
 	sorted := slices.Sorted(slices.Values(values))
 	n := len(sorted)
