@@ -13,8 +13,8 @@ var (
 	byteRateUnits = []unit{{"B/s", 1}, {"KiB/s", 1 << 10}, {"MiB/s", 1 << 20}, {"GiB/s", 1 << 30}}
 )
 
-// unitPrefixes maps a lower-case unit prefix to its size. As in SI and Kubernetes, a prefix is binary if it ends in i, and
-// decimal otherwise.
+// unitPrefixes maps a lower-case unit prefix to its size. As in SI and Kubernetes, a prefix is binary if it ends in i,
+// and decimal otherwise.
 var unitPrefixes = map[string]unit{
 	"": {"", 1}, "k": {"k", 1e3}, "m": {"M", 1e6}, "g": {"G", 1e9}, "t": {"T", 1e12},
 	"ki": {"Ki", 1 << 10}, "mi": {"Mi", 1 << 20}, "gi": {"Gi", 1 << 30}, "ti": {"Ti", 1 << 40},
