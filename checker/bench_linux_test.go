@@ -72,8 +72,8 @@ func BenchmarkCheck(b *testing.B) {
 	}
 }
 
-// generateBenchmarkHistory generates a history in which the bug, if any, causes a violation. The operations are sorted by
-// return time, as recorders write them.
+// generateBenchmarkHistory generates a history in which the bug, if any, causes a violation. The operations are sorted
+// by return time, as recorders write them.
 func generateBenchmarkHistory(b *testing.B, c generatorConfig, bg injectedBug) []history.Op {
 	if free := availableMemoryBytes(); free < int64(c.ops)*800 {
 		b.Skipf("%d operations take some %d MB, and %d are free", c.ops, c.ops*800>>20, free>>20)
@@ -95,7 +95,8 @@ func generateBenchmarkHistory(b *testing.B, c generatorConfig, bg injectedBug) [
 	return nil
 }
 
-// trackPeakHeap samples the heap size every 20 ms. The returned function stops the sampling and returns the peak in bytes.
+// trackPeakHeap samples the heap size every 20 ms. The returned function stops the sampling and returns the peak in
+// bytes.
 func trackPeakHeap(b *testing.B) (peak func() int64) {
 	stop, done := make(chan struct{}), make(chan int64)
 	go func() {

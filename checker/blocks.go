@@ -691,8 +691,9 @@ func (e *blockEngine) findCollisions(blocks []blockSpan) {
 // maxCollisions limits how many ordering contradictions of a key are examined to find the clearest one to report.
 const maxCollisions = 32
 
-// buildLinearization returns the operations in a valid order. Blocks are sorted by the midpoint of minReturn and maxCall.
-// Within a block, the versions follow the chain. Each version's write comes first, followed by its reads in call order.
+// buildLinearization returns the operations in a valid order. Blocks are sorted by the midpoint of minReturn and
+// maxCall. Within a block, the versions follow the chain. Each version's write comes first, followed by its reads in
+// call order.
 func (e *blockEngine) buildLinearization(blocks []blockSpan) []int32 {
 	readers := make([][]int32, len(e.versions))
 	for i := range e.packedOps {

@@ -224,7 +224,8 @@ func (f *conflictFinder) reportAbortedWrite(o *op, p parsedValue) {
 	}
 }
 
-// findDuplicatedAppend reports a conflict if the value p that o found contains an element twice that was written only once.
+// findDuplicatedAppend reports a conflict if the value p that o found contains an element twice that was written only
+// once.
 func (f *conflictFinder) findDuplicatedAppend(o *op, p parsedValue) {
 	if len(p.parts) < 2 {
 		return
@@ -447,8 +448,8 @@ func (f *conflictFinder) reportConflictingPair(a, b *keyVersion) {
 		f.nameWithValue(x)), since, x)
 }
 
-// opProvingVersionBefore returns an operation that proves that version b existed before time t. That is b's write if it was
-// acknowledged before t, and otherwise the operation that returned first.
+// opProvingVersionBefore returns an operation that proves that version b existed before time t. That is b's write if it
+// was acknowledged before t, and otherwise the operation that returned first.
 func (f *conflictFinder) opProvingVersionBefore(b *keyVersion, t int64) *op {
 	w := b.writer
 	if w != nil && w.completed() && w.ret < t {

@@ -130,8 +130,8 @@ func (l *appendOnlyChecker) decide() Verdict {
 	return OK
 }
 
-// tryLinearizeNext puts operation i next in the linearization, unless a pending operation returned before i was called. It
-// reports whether it did.
+// tryLinearizeNext puts operation i next in the linearization, unless a pending operation returned before i was called.
+// It reports whether it did.
 func (l *appendOnlyChecker) tryLinearizeNext(i int32) bool {
 	for len(l.pendingOps) > 0 && l.isLinearized[l.pendingOps[0]] {
 		l.pendingOps = l.pendingOps[1:]

@@ -21,8 +21,8 @@ type memoryAllowance struct {
 }
 
 // searchMemoryAllowance returns half of the memory that the kernel reports as available to this process, but at most
-// [maxSearchMemoryBytes]. The other half is left for the garbage collector and for other processes. If the kernel reports no
-// limit, the result is maxSearchMemoryBytes.
+// [maxSearchMemoryBytes]. The other half is left for the garbage collector and for other processes. If the kernel
+// reports no limit, the result is maxSearchMemoryBytes.
 func searchMemoryAllowance(root fs.FS) memoryAllowance {
 	if r := availableMemory(root); r.bytes/2 < maxSearchMemoryBytes {
 		return memoryAllowance{r.bytes / 2, r.limitedBy}
@@ -78,8 +78,8 @@ func readFileOrEmpty(root fs.FS, name string) string {
 	return string(b)
 }
 
-// parseNumberAfter returns the number that follows name at the start of a line. It returns false if there is no such number,
-// for example if the value is "max" or "unlimited".
+// parseNumberAfter returns the number that follows name at the start of a line. It returns false if there is no such
+// number, for example if the value is "max" or "unlimited".
 func parseNumberAfter(text, name string) (int64, bool) {
 	for line := range strings.Lines(text) {
 		rest, ok := strings.CutPrefix(line, name)

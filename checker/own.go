@@ -106,8 +106,8 @@ func findBackToBackRuns(k *keyHistory, backToBack backToBackClients) []backToBac
 	return out
 }
 
-// convertToFineClock returns a copy of a key's history on a finer clock, on which the operations of each given run do not
-// overlap.
+// convertToFineClock returns a copy of a key's history on a finer clock, on which the operations of each given run do
+// not overlap.
 func convertToFineClock(k *keyHistory, runs []backToBackRun) (*keyHistory, *fineClock) {
 	c := &fineClock{ticksPerTimestamp: 2}
 	see := func(o *history.Op) { c.times = append(c.times, o.Call, o.Return) }

@@ -205,8 +205,8 @@ func (w *searchMonitor) shouldStop() bool {
 	return w.stopReason != ""
 }
 
-// searchLinearization decides with porcupine whether a segment is linearizable. If the verdict is Unknown, it also returns the
-// reason.
+// searchLinearization decides with porcupine whether a segment is linearizable. If the verdict is Unknown, it also
+// returns the reason.
 //
 // porcupine keeps a bit set of all operations for each state that it accepts, so its memory grows with the square of
 // the segment's length. Once the monitor stops the search, the model refuses every step, and the search unwinds by
@@ -287,8 +287,8 @@ func searchLinearizationUntil(p segment, l *checkBudget, until time.Time) (Verdi
 	return Illegal, ""
 }
 
-// searchOrderedLinearization searches for a linearization in which operation before[i] precedes operation i, for each i with
-// before[i] != -1.
+// searchOrderedLinearization searches for a linearization in which operation before[i] precedes operation i, for each i
+// with before[i] != -1.
 func searchOrderedLinearization(ops []op, before []int32, l *checkBudget, until time.Time) Verdict {
 	type ordered struct {
 		state int32

@@ -117,8 +117,8 @@ func shortestIllegalPrefix(ops []op, illegal func([]op) bool) ([]op, int64) {
 	return historyPrefixAt(ops, ends[n]), ends[n]
 }
 
-// historyPrefixAt returns the history as it was known at time t. Writes that are in flight at t get an unknown outcome, and
-// reads that are in flight are left out.
+// historyPrefixAt returns the history as it was known at time t. Writes that are in flight at t get an unknown outcome,
+// and reads that are in flight are left out.
 func historyPrefixAt(ops []op, t int64) []op {
 	var out []op
 	for _, o := range ops {
@@ -137,7 +137,8 @@ func historyPrefixAt(ops []op, t int64) []op {
 	return out
 }
 
-// minimizeOps removes as many operations as it can while the rest stays illegal. It stops early if timedOut returns true.
+// minimizeOps removes as many operations as it can while the rest stays illegal. It stops early if timedOut returns
+// true.
 func minimizeOps(ops []op, w *valueIndex, illegal func([]op) bool, timedOut func() bool) []op {
 	for size := (len(ops) + 1) / 2; size > 0; {
 		smaller := false
