@@ -88,8 +88,8 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 	return found.Finding(check)
 }
 
-// inferInitialTotal returns the most common total among the reads. It prefers the reads before the first transfer, because
-// after an early lost update most reads are wrong.
+// inferInitialTotal returns the most common total among the reads. It prefers the reads before the first transfer,
+// because after an early lost update most reads are wrong.
 func inferInitialTotal(reads []BankOp, firstTransfer Op) (total int64) {
 	early := func(r BankOp) bool { return r.acknowledgedBefore(firstTransfer) && len(r.Accounts) > 0 }
 	anyEarly := slices.ContainsFunc(reads, early)
