@@ -447,7 +447,8 @@ func (l *lease) expired() bool {
 	return l.endObservation != nil && (l.firstRelease == nil || l.firstRelease.Sent >= l.endObservation.Returned)
 }
 
-// checkFencingTokens checks that an acquire gets a higher fencing token than all acquires that returned before it was sent.
+// checkFencingTokens checks that an acquire gets a higher fencing token than all acquires that returned before it was
+// sent.
 func (c *leaseChecker) checkFencingTokens(k *lockLog) {
 	bySent := slices.DeleteFunc(slices.Clone(k.leases), func(l *lease) bool { return !l.acquired || l.fencingToken < 0 })
 	byReturn := slices.SortedFunc(slices.Values(bySent), func(a, b *lease) int {
