@@ -39,8 +39,8 @@ func executionExists(level Level, rest []Transaction, states []databaseState) bo
 	return false
 }
 
-// executeTransaction returns the state after t commits. It returns nil if a read of t differs from the snapshot, or if a key that
-// t writes has changed since the snapshot.
+// executeTransaction returns the state after t commits. It returns nil if a read of t differs from the snapshot, or if
+// a key that t writes has changed since the snapshot.
 func executeTransaction(t Transaction, snapshot, latest databaseState) databaseState {
 	view := maps.Clone(snapshot)
 	next := maps.Clone(latest)

@@ -42,8 +42,8 @@ type childKey struct {
 	value  int64
 }
 
-// internList returns the version of a list, and creates it if necessary. The read of the list must be the next access that
-// is added.
+// internList returns the version of a list, and creates it if necessary. The read of the list must be the next access
+// that is added.
 func (k *keyHistory) internList(list []int64) (at int32) {
 	for _, value := range list {
 		next := k.versions[at].child

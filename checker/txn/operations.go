@@ -77,8 +77,8 @@ func (d *payloadDecoder) unmarshal(op *checker.Operation) (problem string) {
 	return ""
 }
 
-// scanFast is the fast path for payloads in exactly the form that brownout's own clients write. It returns false for any
-// other form.
+// scanFast is the fast path for payloads in exactly the form that brownout's own clients write. It returns false for
+// any other form.
 func (d *payloadDecoder) scanFast(data string, committed bool) bool {
 	*d = payloadDecoder{steps: d.steps[:0], values: d.values[:0], rest: data}
 	if !d.skipPrefix(`{"request":{"steps":[`) {
