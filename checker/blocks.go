@@ -52,7 +52,7 @@ type blockResult struct {
 	omittedContradictions int     // the number of contradictions that relevantOps leaves out
 	droppedUnknownWrites  int     // the number of writes with an unknown outcome that were left out
 	appliedUnknownWrites  int     // the number of writes with an unknown outcome that took effect
-	linearization         []int32 // the operation indexes in a valid order, if the verdict is OK and the caller asked for it
+	linearization         []int32 // the operation indexes in a valid order; set only on request, for OK
 }
 
 // A versionNode is one version (state) of a key in the block engine. Version 0 is the initial absent value.

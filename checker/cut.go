@@ -68,7 +68,7 @@ func (s *stateTracker) add(o *op) {
 	case o.Kind != history.Append: // the write's effect does not depend on the previous state
 		s.stateKnown = true
 		s.state = o.Value
-	case s.stateKnown && s.lastReadReturn < o.Call: // if a read overlaps the append, its value may already include the element
+	case s.stateKnown && s.lastReadReturn < o.Call: // an overlapping read may already include the appended element
 		s.state = appendToValue(s.state, *o.Value)
 	default:
 		s.stateKnown = false

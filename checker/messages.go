@@ -14,7 +14,7 @@ type messageFormatter struct {
 	names               Names
 	isLock              bool
 	shortNames          bool       // set to give operations short names
-	clock               *fineClock // converts times on a finer clock back to the recorded times; nil if no such clock is in use
+	clock               *fineClock // converts ticks back to recorded times; nil if times are as recorded
 }
 
 // nameWithValue returns an operation's name together with the value that it found or wrote.
