@@ -50,7 +50,8 @@ type streamChecker struct {
 
 	lostMessages, duplicateMessages, misorderedMessages, phantomMessages anomaly.Set
 	numAcknowledged, numDeliveries                                       int
-	unreadReason                                                         string // describes the first stream that was not read to its end, or ""
+	// unreadReason describes the first stream that was not read to its end. It is "" if there is none.
+	unreadReason string
 
 	stalledConsumers      anomaly.Set
 	numCheckedReaders     int    // the number of readers that either reached the end of their stream or provably stalled
