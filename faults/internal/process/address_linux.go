@@ -15,13 +15,13 @@ import (
 	"brownout/internal/sys/stamp"
 )
 
-// Readdress gives a node that is down another address, if the dose has address: new.
+// Readdress gives a node that is down a new IP address, if the fault's parameters d include "address: new".
 func (b *Bench) Readdress(ctx context.Context, node string, d fault.Dose) error {
 	n, err := b.Node(node)
 	if err != nil || !d.NewAddress() {
 		return err
 	}
-	// not cancellable, so the change is never left half done
+	// Ignore cancellation, so that the change is never left half done.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin)
 	defer cancel()
 	return n.ChangeAddress(ctx)
@@ -30,15 +30,15 @@ func (b *Bench) Readdress(ctx context.Context, node string, d fault.Dose) error 
 // addressReplyTimeout is how long the address probe waits. A reply on a healthy link takes microseconds.
 const addressReplyTimeout = 20 * time.Millisecond
 
-// An addressCheck verifies address: new on one node.
+// An addressCheck verifies that one node has a new IP address, as "address: new" requests.
 type addressCheck struct {
 	n            *cluster.Node
 	oldAddr      netip.Addr
 	verifiedAddr netip.Addr // the new address; invalid until the probe has reached it
 }
 
-// judgeAddresses probes each node's address change, and stores the number of verified changes in values. why describes
-// the verified changes, and bad has one message for each node whose change was not verified.
+// verifyAddressChanges probes each node's address change, and stores the number of verified changes in values. why
+// describes the verified changes, and bad has one message for each node whose change was not verified.
 func judgeAddresses(
 	c *cluster.Cluster, checks []*addressCheck, values map[string]any,
 ) (why string, bad []string, err error) {
@@ -70,7 +70,7 @@ func (a *addressCheck) probe(c *cluster.Cluster) (string, error) {
 	}
 	control := c.ProbeAddr(a.n.Name())
 	got, err := countArrivals(c.ClientNetNS(), a.n, a.oldAddr, newAddr, control)
-	// a link fault drops the datagrams, so send from the node's own namespace
+	// A link fault has dropped the datagrams, so send them from the node's own namespace.
 	if err == nil && got[control] < datagramsPerAddress {
 		got, err = countArrivals(a.n.NetNS(), a.n, a.oldAddr, newAddr)
 	}

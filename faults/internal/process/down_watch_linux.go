@@ -11,23 +11,26 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A downWatch measures a node's downtime: from the exit of its last process, seen through pidfds, until the sandbox's
-// init has a new child in the node's cgroup. Both events are observed in the kernel, independently of the provider. The
-// time that the new process needs to start serving is not included; its listening socket shows that.
+// A downtimeWatcher measures a node's downtime: from the exit of its last process, seen through pidfds, until the
+// sandbox's init has a new child in the node's cgroup. Both events are observed in the kernel, independently of the
+// fault's provider. The time that the new process needs to start serving is not included; that time is measured on its
+// listening socket.
 type downWatch struct {
 	n      *cluster.Node
 	old    []*proc.Pidfd
-	starts int // how often the node had been started when old was opened
+	starts int // how often the node had been started when oldProcs was opened
 
-	mu                    sync.Mutex
-	exitedAt, restartedAt time.Time     // when the last old process exited and a new one appeared; zero until then
-	exitUncertainty       time.Duration // by how much exitedAt may be late, as when the watch waits for a CPU
+	mu sync.Mutex
+	// when the last old process exited and when a new process appeared; zero until then
+	exitedAt, restartedAt time.Time
+	// by how much exitedAt may be late, for example because the watcher waited for a CPU
+	exitUncertainty time.Duration
 }
 
-// newProcessPollInterval is how often the watch looks for a new process. It limits the precision of a downtime.
+// newProcessPollInterval is how often a downtimeWatcher polls for a new process. It limits the precision of a downtime.
 const newProcessPollInterval = time.Millisecond
 
-// alivePollInterval is how often the watch records that a process is still alive.
+// alivePollInterval is how often a downtimeWatcher records that a process is still alive.
 const alivePollInterval = 5 * time.Millisecond
 
 // run watches the node until it has a new process or ctx ends.
@@ -59,7 +62,7 @@ func (w *downWatch) run(ctx context.Context) {
 	w.mu.Unlock()
 }
 
-// restarted reports whether a start of the node has begun.
+// restartHasBegun reports whether the node has been started again, or is being started.
 func (w *downWatch) restarted() bool { return w.n.Lives() > w.starts }
 
 // hasNewProcess reports whether the node's cgroup has a new child of the sandbox's init. Other processes in the cgroup,

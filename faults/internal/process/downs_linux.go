@@ -11,27 +11,27 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// Values that take the place of a signal in [Downs].
+// Special values that [Downs.Inject] accepts in place of a signal.
 const (
 	// DyingAnyway sends no signal. It only keeps the node from being started while some other mechanism takes it down.
 	DyingAnyway = syscall.Signal(0)
-	// PowerCut is SIGKILL, and also silences the node's network from before the signal until its restart.
+	// PowerCut sends SIGKILL, and also blocks the node's network from before the signal until the node's restart.
 	PowerCut = syscall.Signal(-1)
 )
 
-// Downs records which faults keep a node down. The node is started when the last of them
-// is healed. Each node has a ledger of its own, so the nodes of one fault go down at the
-// same time, and a node that is slow to exit or to start delays no other.
+// Downs records which faults keep a node down. The node is started when the last of these faults is healed. Each node
+// is tracked and locked separately, so the nodes of one fault go down at the same time, and a node that is slow to exit
+// or to start does not delay other nodes.
 type Downs struct {
 	b       *fault.Bench
-	ledgers sync.Map // by node name: a *fault.Ledger of the requested signals
+	ledgers sync.Map // maps a node's name to a *fault.Ledger of the signals that faults requested
 
 	mu             sync.Mutex
-	neverRestarted []*cluster.Node // nodes that faults with "restart: never" have taken down for good
+	neverRestarted []*cluster.Node // nodes that faults with "restart: never" have taken down permanently
 }
 
-// Inject takes nodes down with the signal that value returns. It returns when the last of
-// their processes is gone. Healing the injection starts them.
+// Inject takes nodes down with the signal that the function value returns. It returns when the last of their processes
+// has exited. Healing the injection starts the nodes again.
 func (s *Downs) Inject(
 	ctx context.Context, nodes []string, d fault.Dose, value func(fault.Dose) (syscall.Signal, error),
 ) (fault.Injection, error) {
@@ -46,7 +46,7 @@ func (s *Downs) Inject(
 // Asked reports whether a fault keeps a node down. It waits for a kill or a start in progress.
 func (s *Downs) Asked(node string) bool { return s.ledger(node).Asked(node) }
 
-// signal calls Inject for one node and a fixed signal.
+// injectSignal calls Inject for one node and a fixed signal.
 func (s *Downs) signal(ctx context.Context, node string, sig syscall.Signal) (fault.Injection, error) {
 	return s.Inject(ctx, []string{node}, nil, func(fault.Dose) (syscall.Signal, error) { return sig, nil })
 }
@@ -67,7 +67,7 @@ func (s *Downs) apply(ctx context.Context, node string, requested []syscall.Sign
 			return nil
 		}
 		if m := n.Membership(); n.Running() || m == cluster.Spare || m == cluster.Removed {
-			return n.PowerOn() // after a kill that failed, or for a node that need not run
+			return n.PowerOn() // The kill failed, or the node need not run, so only restore its network.
 		}
 		return admin.Launch(ctx, s.b, n)
 	}
@@ -90,7 +90,7 @@ func (s *Downs) apply(ctx context.Context, node string, requested []syscall.Sign
 // perNodeInjections is a fault that consists of one injection for each node.
 type perNodeInjections []fault.Injection
 
-// injectEach injects on all nodes at the same time. If one fails, it heals the others.
+// injectOnEachNode calls inject for all nodes at the same time. If one injection fails, it heals the others.
 func injectEach(
 	ctx context.Context, nodes []string, inject func(string) (fault.Injection, error),
 ) (perNodeInjections, error) {
@@ -108,7 +108,7 @@ func injectEach(
 	return all, nil
 }
 
-// Set changes nothing: a node is down or it is not.
+// Set does nothing, because a node's being down has no intensity to change.
 func (perNodeInjections) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal heals all nodes at the same time.

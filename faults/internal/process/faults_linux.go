@@ -1,4 +1,5 @@
-// Package process implements faults that pause, kill and restart processes, and their meters.
+// Package process implements faults that pause, kill and restart processes, and the meters that verify that these
+// faults take effect.
 package process
 
 import (
@@ -14,18 +15,20 @@ import (
 // A Bench holds the state of process faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	Frozen       map[string]*fault.Ledger[string, bool] // active freezes by provider; each request is true
+	// the active freezes of nodes, by provider name; each requested value is true
+	Frozen       map[string]*fault.Ledger[string, bool]
 	Downs        Downs
-	stuckThreads sync.Map // by node: a description of the threads that its latest freeze did not reach
+	stuckThreads sync.Map // maps a node's name to a description of the threads that its latest freeze did not stop
 
-	emulated sync.Map // by node: whether its latest gc.pause was emulated
+	emulated sync.Map // maps a node's name to whether its latest gc.pause was emulated by a freeze
 
-	namedPauses fault.Ledger[string, string] // by node: the names of its paused processes
-	// by node: the pids of the processes paused by name; guarded by the mutex of namedPauses
+	namedPauses fault.Ledger[string, string] // for each node, the names of the processes that faults have paused
+	// stoppedPids holds, for each node, the pids of the processes that were paused by name. It is guarded by the mutex
+	// of namedPauses.
 	stoppedPids map[*cluster.Node][]int
 }
 
-// At returns the state of process faults for a bench, and creates it on first use.
+// At returns the state of the process faults that is stored in b, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -41,14 +44,14 @@ func newBench(at *fault.Bench) *Bench {
 	return b
 }
 
-// Faults is the table of process faults.
+// Faults lists the kinds of process faults, each with its providers, its meter and its calibration settings.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "process.pause", Meter: meterPause,
 		Sources: []fault.Source[Bench]{
 			fault.By("freezer2", NewPause("freezer2")),
 			fault.By("sigstop", NewPause("sigstop")),
-			// last choice, since a process that it has frozen ignores SIGKILL
+			// The cgroup v1 freezer is the last choice, since a process that it has frozen ignores SIGKILL.
 			fault.By("freezer1", NewPause("freezer1")),
 		},
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},

@@ -25,8 +25,8 @@ func Resources(n *cluster.Node) []fault.Resource {
 	}}}
 }
 
-// A filesMeter reads the limit that the kernel enforces on each process of a node. The limit belongs to a process, so
-// a probe that opened files would verify only its own.
+// A fileLimitMeter reads the limit of open files that the kernel enforces on each process of a node. The limit belongs
+// to a process, so a probe that opened files would verify only its own limit.
 type filesMeter struct {
 	node  *cluster.Node
 	limit int64
@@ -36,7 +36,7 @@ func (filesMeter) Baseline(context.Context) (fault.Reading, error) { return faul
 
 func (m filesMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	limits := m.hardLimits()
-	// A node without a readiness probe may still be in its launcher, which sets the limit.
+	// A node without a readiness probe may still be running its launcher, which has yet to set the limit.
 	for range maxLimitPolls {
 		if (len(limits) > 0 && slices.Max(limits) <= m.limit) || !fault.Sleep(ctx, limitPollInterval) {
 			break
@@ -60,7 +60,8 @@ const (
 	limitPollInterval = 50 * time.Millisecond
 )
 
-// Undone implements [fault.UndoDetector].
+// Undone returns a reason if a process of the node may open more files than the limit allows, and "" otherwise. It
+// implements [fault.UndoDetector].
 func (m filesMeter) Undone(context.Context, fault.Dose) string {
 	limits := m.hardLimits()
 	if len(limits) == 0 || slices.Max(limits) <= m.limit {

@@ -9,10 +9,10 @@ import (
 	"brownout/faults/internal/liveness"
 )
 
-// GCPausePath is the request on the admin socket for a stop-the-world pause.
+// GCPausePath is the HTTP path on a node's admin socket that requests a stop-the-world pause.
 const GCPausePath = "/fault/gcpause"
 
-// CanPauseGC reports whether the runtimes of all nodes can be asked for a real GC pause.
+// CanPauseGC reports whether the runtimes of all nodes accept a request for a real GC pause.
 func CanPauseGC(nodes []*cluster.Node) bool {
 	return !slices.ContainsFunc(nodes, func(n *cluster.Node) bool {
 		return !cluster.Serves(n.Target(), GCPausePath) || !liveness.Answers(n)
@@ -25,7 +25,7 @@ type gcEmulation struct {
 	pause *pauseFault // nil until a call of Probe has succeeded
 }
 
-// NewGCEmulation returns the provider of gc.pause for programs whose runtime cannot be asked for a pause.
+// NewGCEmulation returns the provider of gc.pause for programs whose runtime does not accept a request for a pause.
 func NewGCEmulation(b *Bench) fault.Provider { return &gcEmulation{b: b} }
 
 func (g *gcEmulation) Probe(ctx context.Context) (err error) {

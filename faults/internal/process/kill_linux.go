@@ -11,7 +11,7 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// A killFault kills a node's processes, or asks them to exit, and starts its program again.
+// A killProvider sends SIGKILL or SIGTERM to a node's processes, and later starts the node's program again.
 type killFault struct {
 	b   *Bench
 	sig syscall.Signal
@@ -51,11 +51,11 @@ func (f *killFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	return withRestart(all, restart), nil
 }
 
-// graceOf returns the time that a program has to exit after SIGTERM. The default of 10 s is the same as Docker's.
+// gracePeriodOf returns the time that a program has to exit after SIGTERM. The default of 10 s is the same as Docker's.
 func graceOf(d fault.Dose) time.Duration { return cmp.Or(d.Duration("grace"), 10*time.Second) }
 
-// takeDown signals a node and waits until it has no process. A graceful shutdown runs outside of the node's ledger,
-// because it may take long, and another fault may kill the node meanwhile.
+// takeDown signals a node and waits until it has no process. A graceful shutdown runs without holding the node's lock
+// in [Downs], because it may take long, and another fault may kill the node meanwhile.
 func (f *killFault) takeDown(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
 	if d.Has("process") {
 		return f.killNamed(ctx, node, d)
@@ -77,8 +77,8 @@ func (f *killFault) takeDown(ctx context.Context, node string, d fault.Dose) (fa
 	return hold, nil
 }
 
-// ComeBack wraps dead, an injection that keeps nodes down. The result restarts the nodes when it is healed or, if after
-// is positive, that long after the time died.
+// ComeBack wraps dead, an injection that keeps nodes down. The returned injection restarts the nodes when it is healed.
+// If after is positive, it restarts them by itself that long after the time died.
 func (b *Bench) ComeBack(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) fault.Injection {
@@ -97,8 +97,8 @@ type killInjection struct {
 	readyAt   time.Time     // when the nodes were ready again, or zero; valid once timerDone is closed
 }
 
-// newKillInjection returns the injection for nodes that dead keeps down. If after is positive, it starts a timer that
-// restarts them that long after died.
+// newKillInjection returns the injection for nodes that the injection dead keeps down. If after is positive, it starts
+// a timer that restarts the nodes that long after the time died.
 func (b *Bench) newKillInjection(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) *killInjection {
@@ -116,7 +116,7 @@ func (b *Bench) newKillInjection(
 	return k
 }
 
-// Set changes nothing: a node is down or it is not.
+// Set does nothing, because a kill has no intensity to change.
 func (k *killInjection) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal starts the nodes again if they are down, and returns when all are ready.
@@ -129,7 +129,7 @@ func (k *killInjection) Heal(ctx context.Context) error {
 	return errors.Join(k.dead.Heal(ctx), k.waitBack(ctx))
 }
 
-// waitBack waits until all restarted nodes are ready.
+// waitUntilReady waits until all restarted nodes are ready.
 func (k *killInjection) waitBack(ctx context.Context) error {
 	nodes, err := k.b.Nodes(k.nodes)
 	if err != nil {
@@ -138,7 +138,7 @@ func (k *killInjection) waitBack(ctx context.Context) error {
 	return runConcurrently(len(nodes), func(i int) error { return k.b.WaitBack(ctx, nodes[i]) })
 }
 
-// A timedRestart is a set of kills with a restart time, so the fault ends by itself.
+// A timedRestart is a set of kills whose nodes restart after a given time, so that the fault ends by itself.
 type timedRestart struct {
 	perNodeInjections
 	done chan struct{}
@@ -193,7 +193,7 @@ func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		if b.Downs.Asked(n.Name()) { // Asked waits for a kill or a start that is in progress
+		if b.Downs.Asked(n.Name()) { // this call waits for a kill or a start that is in progress
 			return nil
 		}
 		if n.Lives() == lives && !n.Running() {

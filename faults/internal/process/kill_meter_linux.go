@@ -17,21 +17,21 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A KillMeter verifies that the nodes' processes exited and that new ones replaced them.
+// A KillMeter verifies that the nodes' processes exited and that new processes replaced them.
 type KillMeter struct {
 	B            *Bench
-	StaysDown    bool // the fault has restart: never
+	StaysDown    bool // true if the fault has "restart: never"
 	names        []string
 	restart      time.Duration
 	grace        time.Duration // time allowed for the exit after SIGTERM; 0 for other signals
-	mustBeSilent bool          // the nodes must not reply while they are down
+	mustBeSilent bool          // true if the nodes must not reply on the network while they are down
 
 	liveness.Monitors
 	oldProcs      []*proc.Pidfd   // the processes that ran before the kill
 	oldProcNodes  []string        // the node's name for each entry of oldProcs
-	downWatches   []*downWatch    // one for each node
-	synProbes     []*synProbe     // one for each node, if mustBeSilent is set
-	addressChecks []*addressCheck // one for each node
+	downWatches   []*downWatch    // the watcher of each node
+	synProbes     []*synProbe     // the probe of each node, if mustBeSilent is set
+	addressChecks []*addressCheck // the address check of each node
 	cancel        context.CancelFunc
 	wg            sync.WaitGroup
 	watchStart    time.Time
@@ -54,8 +54,9 @@ func meterTerm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 
 const (
 
-	// Tolerances of a downtime. The goroutine that restarts a node has to be scheduled first, and may have to restore
-	// the node's data. In one of 20 runs on two busy CPUs, the restart was 107 ms late.
+	// The tolerances of a downtime. A restart can be late because the goroutine that restarts a node has to be
+	// scheduled first, and may have to restore the node's data. In one of 20 runs on two busy CPUs, the restart was 107
+	// ms late.
 	downtimeEarlyFraction     = 0.02
 	minDowntimeEarlyTolerance = 10 * time.Millisecond
 	downtimeLateFraction      = 0.15
@@ -65,7 +66,7 @@ const (
 func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	const minGap = 10 * liveness.Interval
 	interval := liveness.Interval
-	if fault.Hurried(ctx) { // a hurried run does not need the exact length of the outage
+	if fault.Hurried(ctx) { // a run that is optimized for speed does not need the exact length of the outage
 		interval = minGap
 	}
 	if err := m.Start(ctx, m.B.Bench, m.names, interval, minGap); err != nil {
@@ -77,7 +78,8 @@ func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"n": len(m.oldProcs)}}, nil
 }
 
-// Fires switches the meter to the nodes' current processes, which another fault may have killed since the baseline.
+// Fires is called just before the fault is injected. It switches the meter to the nodes' current processes, because
+// another fault may have killed the earlier processes since the baseline.
 func (m *KillMeter) Fires() {
 	if m.cancel == nil {
 		return
@@ -89,8 +91,8 @@ func (m *KillMeter) Fires() {
 	}
 }
 
-// watch opens pidfds for the nodes' processes and starts to measure their downtime. For a node that is already down,
-// the downtime counts from this call.
+// startWatching opens pidfds for the nodes' processes and starts to measure their downtime. For a node that is already
+// down, the downtime counts from this call.
 func (m *KillMeter) watch() error {
 	own, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
@@ -125,10 +127,10 @@ func (m *KillMeter) watch() error {
 	return nil
 }
 
-// unwatch stops the goroutines that watch started, and closes the pidfds.
+// stopWatching stops the goroutines that startWatching started, and closes the pidfds.
 func (m *KillMeter) unwatch() error {
 	m.cancel()
-	m.wg.Wait() // the goroutines use the pidfds
+	m.wg.Wait() // wait first, because the goroutines use the pidfds
 	var errs []error
 	for _, fd := range m.oldProcs {
 		errs = append(errs, fd.Close())
@@ -141,7 +143,7 @@ func (m *KillMeter) unwatch() error {
 	return errors.Join(errs...)
 }
 
-// longestOutage returns the longest time until end in which node i was not listening on its port.
+// longestOutage returns the longest period before the time end in which node i was not listening on its port.
 func (m *KillMeter) longestOutage(i int, end time.Time) time.Duration {
 	gaps, _, last := m.Of[i].State(m.watchStart)
 	return max(end.Sub(last), liveness.Longest(gaps))
@@ -253,7 +255,7 @@ func (m *KillMeter) describeShutdown(values map[string]any) string {
 	return "; the shutdown took " + fault.Short(longest)
 }
 
-// lastServing returns when node i was last seen listening on its port.
+// lastListeningTime returns when node i was last seen listening on its port.
 func (m *KillMeter) lastServing(i int) time.Time {
 	_, _, last := m.Of[i].State(time.Time{})
 	return last

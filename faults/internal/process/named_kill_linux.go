@@ -23,7 +23,7 @@ type namedKill struct {
 	release func()
 }
 
-// killNamed signals the processes that the dose selects by name, and returns when they have exited.
+// killNamed signals the processes whose name the fault's parameters give, and returns when they have exited.
 func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
 	n, err := f.b.Node(node)
 	if err != nil {
@@ -62,7 +62,7 @@ func (all pidfds) signalAndWait(ctx context.Context, sig syscall.Signal, timeout
 	return nil
 }
 
-// Set changes nothing: the processes are gone.
+// Set does nothing, because the processes have already exited.
 func (k *namedKill) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal waits for the node to replace the killed processes, and restarts the node if it does not.
@@ -72,7 +72,8 @@ func (k *namedKill) Heal(ctx context.Context) error {
 		if _, err := pidsByName(k.n, k.name); err == nil || k.n.Lives() != k.starts {
 			return nil
 		}
-		if k.n.Outlived() { // do not release earlier: the exit of the first process may not have been reported yet
+		// Do not release earlier, because the exit of the node's first process may not have been reported yet.
+		if k.n.Outlived() {
 			k.release()
 		}
 		if !fault.Sleep(ctx, 5*time.Millisecond) {

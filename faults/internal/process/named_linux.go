@@ -12,7 +12,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A program is a process with the names that ps shows.
+// A processInfo is a process with its name and command line, as ps shows them.
 type program struct {
 	pid  int
 	comm string
@@ -22,7 +22,7 @@ type program struct {
 // interpreters are the programs whose processes can also be selected by the name of their script, module or jar.
 var interpreters = []string{"sh", "bash", "dash", "python", "perl", "ruby", "node", "php", "java"}
 
-// script returns the base name of what an interpreter runs, or "".
+// scriptName returns the base name of the script, module or jar that an interpreter runs, or "" if there is none.
 func (p program) script() string {
 	if !slices.Contains(interpreters, strings.TrimRight(path.Base(p.argv[0]), "0123456789.")) {
 		return ""
@@ -47,7 +47,7 @@ func (p program) matches(name string) bool {
 		strings.HasPrefix(line, name+" ") || strings.HasPrefix(path.Base(first)+" "+rest, name+" "))
 }
 
-// programsOf lists a node's own processes, without the helpers of other faults.
+// listProcesses lists a node's own processes, without the helper processes of faults.
 func programsOf(n *cluster.Node) (all []program) {
 	pids, _ := n.Pids() // a node without a cgroup has no processes
 	for _, pid := range pids {
@@ -82,10 +82,10 @@ func pidsByName(n *cluster.Node, name string) (pids []int, err error) {
 		"%s has no process %q", n.Name(), name)
 }
 
-// pidfds are handles of processes. Unlike pids, they cannot come to refer to another process.
+// A pidfdList holds handles of processes. Unlike a pid, a pidfd cannot come to refer to another process.
 type pidfds []*proc.Pidfd
 
-// openNamed is like [pidsByName], but returns pidfds, which the caller must close.
+// openPidfdsByName is like [pidsByName], but returns pidfds, which the caller must close.
 func openNamed(n *cluster.Node, name string) (all pidfds, err error) {
 	pids, err := pidsByName(n, name)
 	for _, pid := range pids {

@@ -11,7 +11,8 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// A namedMeter verifies that the processes selected by name have exited, and counts the other processes that survived.
+// A namedKillMeter verifies that the processes selected by name have exited, and counts the other processes that
+// survived.
 type namedMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
@@ -25,8 +26,8 @@ type namedMeter struct {
 	survivors int // the highest number of surviving processes in any reading
 }
 
-// withNamedMeter wraps a meter constructor. The result returns a namedMeter if the fault selects processes by name, and
-// calls nodeMeter otherwise.
+// withNamedKillMeter wraps a meter constructor. The result returns a namedKillMeter if the fault selects processes by
+// name, and calls nodeMeter otherwise.
 func withNamedMeter(nodeMeter func(*Bench, fault.Site, fault.Dose) (fault.Meter, error),
 ) func(*Bench, fault.Site, fault.Dose) (fault.Meter, error) {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -43,7 +44,7 @@ func (m *namedMeter) Baseline(context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"n": len(slices.Concat(m.victims...))}}, nil
 }
 
-// Fires switches the meter to the nodes' current processes.
+// Fires is called just before the fault is injected. It switches the meter to the nodes' current processes.
 func (m *namedMeter) Fires() {
 	m.Close()
 	m.starts = admin.LivesOf(m.nodes)

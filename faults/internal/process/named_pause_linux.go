@@ -9,7 +9,8 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// pauseNamed injects process.pause into the processes that the dose selects by name. Each pause looks them up again.
+// pauseNamed injects process.pause into the processes whose name the fault's parameters give. Each pause looks the
+// processes up again.
 func (b *Bench) pauseNamed(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	hold := b.namedPauses.Post(site.Nodes, func(fault.Dose) (string, error) { return d.String("process"), nil })
 	nodes, err := b.Nodes(site.Nodes)
@@ -24,11 +25,11 @@ func (b *Bench) pauseNamed(ctx context.Context, site fault.Site, d fault.Dose) (
 	return StartPulses(ctx, d, nil, b.PauseLengths(site.Nodes), hold.Heal, hold.Pulse)
 }
 
-// stopNamed stops the processes that match one of the names, and resumes those that it stopped earlier and that match
-// none.
+// stopNamed stops the processes that match one of the names. It resumes the processes that it stopped earlier and that
+// match none of the names.
 func (b *Bench) stopNamed(ctx context.Context, n *cluster.Node, names []string) error {
 	var stopped, released []int
-	// A process that sleeps uninterruptibly stops before it runs any user code.
+	// A process in uninterruptible sleep stops before it runs any user code, so do not wait long for it.
 	deadline := time.Now().Add(firstStuckScanDelay)
 	stoppedEnough := func() bool {
 		fault.InPlace(ctx)
@@ -52,7 +53,8 @@ func (b *Bench) stopNamed(ctx context.Context, n *cluster.Node, names []string) 
 		}
 	}
 	b.stoppedPids[n] = stopped
-	if b.Frozen["sigstop"].Asked(n.Name()) { // the whole node is paused, and the end of that pause resumes them
+	// the whole node is paused, and the end of that pause will resume the processes
+	if b.Frozen["sigstop"].Asked(n.Name()) {
 		return nil
 	}
 	return setStopped(ctx, released, false, stoppedEnough)

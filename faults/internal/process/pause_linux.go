@@ -27,7 +27,7 @@ import (
 // pauseProviders are the providers of process.pause, in order of preference.
 var pauseProviders = []string{"freezer2", "sigstop", "freezer1"}
 
-// A pauseFault freezes all processes of a node.
+// A pauseProvider freezes all processes of a node.
 type pauseFault struct {
 	b        *Bench
 	provider string
@@ -71,7 +71,7 @@ func freezerVersion(provider string) int {
 	return 2
 }
 
-// probeStop checks that SIGSTOP works by stopping a child process. It fails only in a sandbox that filters system
+// probeSIGSTOP checks that SIGSTOP works by stopping a child process. It fails only in a sandbox that filters system
 // calls.
 func probeStop(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", "_spin", "-wait")
@@ -93,8 +93,8 @@ func probeStop(ctx context.Context) error {
 	return nil
 }
 
-// Inject freezes the nodes at once and thaws them after the dose's length. If the dose has "every", a new pause starts
-// at that interval.
+// Inject freezes the nodes at once and thaws them after the time in the parameter "length". If the parameter "every" is
+// set, a new pause starts at that interval.
 func (f *pauseFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if d.Has("process") {
 		return f.b.pauseNamed(ctx, site, d)
@@ -135,7 +135,7 @@ func (b *Bench) setFrozen(ctx context.Context, provider, node string, frozen boo
 		lastScan:  time.Now().Add(firstStuckScanDelay - stuckScanInterval),
 	}
 	stoppedEnough := func() bool {
-		fault.InPlace(ctx) // a thread that a trigger holds stops before it runs any user code
+		fault.InPlace(ctx) // a thread that is blocked by a trigger stops before it runs any user code
 		return stuck.onlyStuckRemain(n)
 	}
 	if provider == "sigstop" {
@@ -153,13 +153,13 @@ func (b *Bench) setFrozen(ctx context.Context, provider, node string, frozen boo
 		return fr.Thaw(ctx)
 	}
 	err = fr.FreezeOr(ctx, stoppedEnough)
-	if fr.Version == 2 { // skipped for v1, whose frozen threads also appear to be in uninterruptible sleep
+	if fr.Version == 2 { // skipped for cgroup v1, whose frozen threads also appear to be in uninterruptible sleep
 		b.stuckThreads.Store(node, stuck.String())
 	}
 	return stuck.annotate(err)
 }
 
-// stopAll calls setStopped for a node's processes, including those that are forked before their parent stops.
+// setNodeStopped calls setStopped for a node's processes, including those that are forked before their parent stops.
 func stopAll(ctx context.Context, n *cluster.Node, stopped bool, stoppedEnough func() bool) error {
 	var done []int
 	for {
@@ -201,7 +201,7 @@ func setStopped(ctx context.Context, pids []int, stopped bool, stoppedEnough fun
 	for _, pid := range pids {
 		for {
 			st, err := proc.ReadStat(pid)
-			halted := st.State == 'T' || st.State == 't' // 't' is a stop under the tracer of clock.skew
+			halted := st.State == 'T' || st.State == 't' // the state 't' is a stop under ptrace, which clock.skew uses
 			if errors.Is(err, os.ErrNotExist) || (err == nil && halted == stopped) || (stopped && stoppedEnough()) {
 				break
 			}
@@ -218,22 +218,23 @@ func setStopped(ctx context.Context, pids []int, stopped bool, stoppedEnough fun
 	return errors.Join(errs...)
 }
 
-// Pulses are an active fault that causes one pause or periodic pauses.
+// Pulses is an active fault that causes one pause or periodic pauses.
 type Pulses struct {
 	cancel context.CancelFunc
-	end    func(context.Context) error // called by Heal, to end a pause that failed to end; may be nil
-	done   chan struct{}               // closed when the last pause is over
-	ended  time.Time                   // when the last pause ended; valid once done is closed
-	May    func(fault.Dose) error      // validates a dose; nil accepts any
+	// called by Heal to end a pause that is still in effect after an error; may be nil
+	end   func(context.Context) error
+	done  chan struct{}          // closed when the last pause is over
+	ended time.Time              // when the last pause ended; valid once done is closed
+	May   func(fault.Dose) error // validates new parameters; if nil, all parameters are accepted
 
 	mu   sync.Mutex
 	Dose fault.Dose
 }
 
 // StartPulses starts a fault of one pause or periodic pauses. It calls pulse for each pause; pulse calls begun when the
-// pause starts and returns when it ends. An error of the first pulse is returned, and a later one is left for the meter
-// to detect. validate, if not nil, checks a dose. lengths returns the length of the next pause. end, if not nil, is
-// called by the heal.
+// pause starts and returns when the pause ends. An error of the first pause is returned, and an error of a later pause
+// is left for the meter to detect. validate, if not nil, checks the parameters. lengths returns the length of the next
+// pause. end, if not nil, is called when the fault is healed.
 func StartPulses(
 	ctx context.Context, d fault.Dose, validate func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error,
 ) (fault.Injection, error) {
@@ -281,7 +282,7 @@ func StartPulses(
 	return p, nil
 }
 
-// Set changes the length and the interval of the pauses, starting with the next one.
+// Set changes the length and the interval of the pauses, starting with the next pause.
 func (p *Pulses) Set(_ context.Context, d fault.Dose) error {
 	if d.Duration("length") <= 0 {
 		return fmt.Errorf("pause of %v: the length must be above 0", d.Duration("length"))
@@ -311,7 +312,7 @@ func (p *Pulses) Heal(ctx context.Context) error {
 	return p.end(ctx)
 }
 
-// A singlePulse is a fault with only one pause, so it ends by itself.
+// A singlePause is a fault with only one pause, so it ends by itself.
 type singlePulse struct{ *Pulses }
 
 func (p singlePulse) Done() <-chan struct{} { return p.done }

@@ -14,8 +14,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// Tolerances of GC pauses, and how to read the runtime's statistics. A GC pause seen through pings may be longer than
-// other pauses. The lengths that the runtime itself reports have a tighter lower bound.
+// The tolerances of GC pauses, and the settings for reading the runtime's GC statistics. A GC pause that is measured
+// with pings may exceed its requested length by more than other pauses. The lengths that the runtime itself reports
+// have a tighter lower bound.
 const (
 	gcLateTolerance          = 60 * time.Millisecond
 	gcStatsEarlyFraction     = 0.03
@@ -25,32 +26,32 @@ const (
 	gcStatsRetries, gcStatsRetryInterval = 5, 40 * time.Millisecond
 )
 
-// A pauseMeter measures pauses by the scheduler's state of the nodes' threads. A GC pause is invisible to the
-// scheduler, so it is measured by 200 to 1000 pings per second. If the target reports its Go runtime's GC statistics,
-// a GC pause must appear in them, and a freeze must not.
+// A pauseMeter measures pauses by sampling the scheduler state of the nodes' threads. A GC pause is invisible to the
+// scheduler, so it is measured by 200 to 1000 pings per second. If the target reports its Go runtime's GC statistics, a
+// GC pause must appear in them, and a freeze must not.
 type pauseMeter struct {
 	b         *Bench
 	nodes     []string
-	realGC    bool // the pauses are real GC pauses, which the runtime must report
-	isGCPause bool // the fault is gc.pause, which may be emulated
+	realGC    bool // true if the pauses are real GC pauses, which the runtime must report
+	isGCPause bool // true if the fault is gc.pause, which may be emulated
 	length    time.Duration
 	interval  time.Duration
-	// returns the next randomly generated pause length; nil if all pauses have the same length
+	// nextLength returns the next randomly generated pause length. It is nil if all pauses have the same length.
 	nextLength       func() time.Duration
 	requestedLengths []time.Duration
 
 	liveness.Monitors
-	baselineGC []admin.GCStats // for each node: its GC statistics at baseline; zero if it reports none
+	baselineGC []admin.GCStats // the GC statistics of each node at the baseline; zero if the node reports none
 	start      time.Time       // when the baseline ended
 
-	watchPeriod fault.WatchPeriod // tracks the calls of Undone
+	watchPeriod fault.WatchPeriod // tracks since when Undone has been called regularly
 }
 
 func meterPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return NewPauseMeter(b, site, d, false)
 }
 
-// NewPauseMeter returns the meter of process.pause, or with gc that of gc.pause.
+// NewPauseMeter returns the meter of process.pause or, if gc is true, the meter of gc.pause.
 func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Meter, error) {
 	m := &pauseMeter{
 		b: b, nodes: site.Nodes, isGCPause: gc, length: d.Duration("length"),
@@ -117,7 +118,7 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	end := time.Now()
 	emulated := m.isGCPause && (!m.realGC || m.b.isEmulated(m.nodes))
 	m.realGC = m.isGCPause && !emulated
-	// A node that is paused right now cannot report its statistics, so give it a second.
+	// A node that is paused right now cannot report its statistics, so allow a second for the reply.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	var all, allReported []time.Duration
@@ -127,7 +128,7 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		m.Of[i].Settled(ctx, end)
 		gcStats, err := GCStatsOf(ctx, n)
 		end := end
-		// the node was paused until a moment ago
+		// If the node was paused until a moment ago, extend the measurement to include that pause.
 		if _, _, last := m.Of[i].State(m.start); err == nil && last.Before(end) {
 			end = time.Now()
 			m.Of[i].Settled(ctx, end)
@@ -194,7 +195,8 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
 }
 
-// pausesAmong returns the gaps that count as pauses. It returns no more than were scheduled in the observed time.
+// pausesAmong returns the gaps in a node's activity that count as pauses. It returns no more pauses than were scheduled
+// in the observed time.
 func (m *pauseMeter) pausesAmong(gaps []time.Duration, usual, observed time.Duration) []time.Duration {
 	maxPauses := 1
 	if m.interval > 0 {
@@ -203,8 +205,8 @@ func (m *pauseMeter) pausesAmong(gaps []time.Duration, usual, observed time.Dura
 	return fault.Stalls(gaps, usual, m.length, maxPauses)
 }
 
-// judge returns why one node's pauses do not match the requested ones, or "" if they do. observed are the pauses that
-// the meter saw, and reported are those in the runtime's GC statistics.
+// checkPauses returns why one node's pauses do not match the requested pauses, or "" if they do. observed are the
+// pauses that the meter measured, and reported are the pauses in the runtime's GC statistics.
 func (m *pauseMeter) judge(observed, reported []time.Duration, statsErr error, silent, usual time.Duration) string {
 	if len(observed) == 0 {
 		why := fmt.Sprintf("no %s of at least half the requested %s", m.Signal.Gap, fault.Short(m.length))
@@ -254,15 +256,16 @@ func (m *pauseMeter) judge(observed, reported []time.Duration, statsErr error, s
 	return ""
 }
 
-// earlyTolerance returns how much too short a pause may seem. The usual gap between samples is subtracted from each
-// pause, which is too much if the pause began right after a sample. This matters only on a busy host.
+// shortPauseTolerance returns by how much a measured pause may fall short of its length. The typical gap between
+// samples is subtracted from each pause, which is too much if the pause began right after a sample. This matters only
+// on a busy host.
 func earlyTolerance(length, usual time.Duration) time.Duration {
 	return fault.Tolerance(length, liveness.PauseEarlyShare, liveness.PauseEarlyLeast) + min(usual, length/4)
 }
 
 // checkShortPauses returns a reason if too many pauses were too short, which their median would hide. Noise never
-// shortens a pause, but it can add a few short gaps that were no pauses, so a few are tolerated. If the runtime reports
-// full-length pauses and the meter saw all of them, the remaining gaps are noise.
+// shortens a pause, but it can add a few short gaps that were not pauses, so a few short gaps are tolerated. If the
+// runtime reports full-length pauses and the meter measured all of them, the remaining gaps are noise.
 func (m *pauseMeter) checkShortPauses(observed, reported []time.Duration, usual time.Duration) string {
 	minLength := m.length - earlyTolerance(m.length, usual)
 	countShort := func(pauses []time.Duration) (n int) {
@@ -283,7 +286,8 @@ func (m *pauseMeter) checkShortPauses(observed, reported []time.Duration, usual 
 		fault.Short(m.length))
 }
 
-// quantiles returns the quantiles to compare: the median, and for heavy-tailed lengths also the maximum.
+// quantilesToCompare returns the quantiles of the pause lengths to check: the median, and for heavy-tailed lengths also
+// the maximum.
 func (m *pauseMeter) quantiles() []float64 {
 	if m.nextLength == nil {
 		return []float64{0.5}
@@ -340,5 +344,5 @@ func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
 	return ""
 }
 
-// Shown returns when the first pause began.
+// Shown returns when the meter saw the first pause begin, or false if it saw no pause.
 func (m *pauseMeter) Shown() (time.Time, bool) { return m.Silent(m.start, m.length/2) }

@@ -83,7 +83,8 @@ func TestParetoPauseLengthsHaveTheRequestedMedian(t *testing.T) {
 	}
 }
 
-// A crash loop may be short of one crash, which may be in progress, or of a tenth of many crashes.
+// A crash loop may have one crash fewer than scheduled, because that crash may be in progress. A long crash loop may
+// miss a tenth of its crashes.
 func TestMinCrashesAllowsForMissedCrashes(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
@@ -92,7 +93,7 @@ func TestMinCrashesAllowsForMissedCrashes(t *testing.T) {
 	}{
 		{100 * ms, time.Second, 1},
 		{1100 * ms, time.Second, 1},
-		{4400 * ms, time.Second, 4}, // 4 of 5 scheduled; a loop that stalled for 3s has only 3
+		{4400 * ms, time.Second, 4}, // 4 of the 5 scheduled crashes; a loop that stalled for 3s has only 3
 		{1500 * ms, 250 * ms, 6},
 		{20 * time.Second, time.Second, 19},
 		{30 * time.Second, time.Second, 28},

@@ -76,11 +76,11 @@ type rollingRestart struct {
 	dose     fault.Dose
 	data     string
 	downtime time.Duration
-	copies   map[string]string // by node: the directory with the older copy of its data
+	copies   map[string]string // maps a node's name to the directory with the older copy of its data
 
 	cancel context.CancelFunc
 	done   chan struct{}
-	err    error     // valid when done is closed
+	err    error     // the error of a failed restart; valid once done is closed
 	ended  time.Time // when the last node was ready, or zero; valid once done is closed
 }
 
@@ -127,17 +127,18 @@ func (r *rollingRestart) Done() <-chan struct{} { return r.done }
 // EndedAt returns when the last node was ready again.
 func (r *rollingRestart) EndedAt() time.Time { return r.ended }
 
-// Set changes nothing: a restart cannot be changed once it has begun.
+// Set does nothing, because a restart cannot be changed once it has begun.
 func (r *rollingRestart) Set(context.Context, fault.Dose) error { return nil }
 
-// Heal waits for the restart in progress, and cancels the remaining ones.
+// Heal waits for the restart that is in progress, and cancels the remaining restarts.
 func (r *rollingRestart) Heal(ctx context.Context) error {
 	r.cancel()
-	<-r.done // restart has its own timeouts, and its error names the node that is not ready
+	<-r.done // The wait is bounded, because restart has its own timeouts. Its error names the node that is not ready.
 	errs := []error{r.err, r.dropCopies()}
 	r.err = nil // report the error only once
 	for _, n := range r.nodes {
-		if ctx.Err() == nil || errs[0] == nil { // without time left, a healthy node would seem not ready
+		// skip the wait if no time is left, because a healthy node would then seem not ready
+		if ctx.Err() == nil || errs[0] == nil {
 			errs = append(errs, r.b.WaitBack(ctx, n))
 		}
 	}
@@ -153,9 +154,9 @@ func (r *rollingRestart) dropCopies() error {
 	return errors.Join(errs...)
 }
 
-// snapshot copies a node's data while the node is frozen, and returns the directory of the copy. Like a disk snapshot
-// the copy is from one instant, but it includes data that the kernel has not written yet. It reads the directory that
-// backs the node's disk, where the node's writes appear at once.
+// snapshotData copies a node's data while the node is frozen, and returns the directory of the copy. Like a disk
+// snapshot, the copy is from one instant, but it includes data that the kernel has not written yet. It reads the
+// directory that backs the node's disk, where the node's writes appear at once.
 func (b *Bench) snapshot(ctx context.Context, n *cluster.Node) (dir string, err error) {
 	if dir, err = os.MkdirTemp(n.Dir(), "older-"); err != nil {
 		return "", err
@@ -191,8 +192,9 @@ func emptyDir(dir string) error {
 	return errors.Join(errs...)
 }
 
-// copyTree makes the directory to a copy of from: directories, symlinks and regular files, with their owners, modes and
-// holes. It writes only what differs, and does not touch slowfs's trash directory.
+// copyTree makes the directory to a copy of the directory from. It copies directories, symlinks and regular files, with
+// their owners, modes and holes. It writes only the differences, and does not touch the trash directory of the slowfs
+// file system.
 func copyTree(from, to string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
@@ -214,7 +216,8 @@ func copyTree(from, to string) error {
 		}
 	}
 	for _, e := range entries {
-		if e.Name() == faultfs.Trash { // slowfs keeps these files for a power loss, and the node cannot see them
+		// slowfs keeps these files to simulate a power loss, and the node cannot see them
+		if e.Name() == faultfs.Trash {
 			continue
 		}
 		if err := copyEntry(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
@@ -287,7 +290,7 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 		begin, err := unix.Seek(int(in.Fd()), at, unix.SEEK_DATA)
 		end := info.Size()
 		switch {
-		case errors.Is(err, unix.ENXIO): // a hole up to the end
+		case errors.Is(err, unix.ENXIO): // the rest of the file is a hole
 			begin = end
 		case err != nil: // the file system does not support SEEK_DATA
 			begin = at
@@ -307,7 +310,7 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 	return nil
 }
 
-// copyHole turns a range of a file into a hole, or fills it with zeros if the file system cannot punch holes.
+// punchHole turns a range of a file into a hole, or fills it with zeros if the file system cannot punch holes.
 func copyHole(to *os.File, at, end int64) error {
 	if at == end {
 		return nil
@@ -328,11 +331,11 @@ type zeroReader struct{}
 
 func (zeroReader) ReadAt(b []byte, _ int64) (int, error) { clear(b); return len(b), nil }
 
-// copyStep is the number of bytes that copyData reads at a time.
+// copyChunkSize is the number of bytes that copyData reads at a time.
 const copyStep = 64 << 10
 
-// copyData copies a range of one file to another, and writes only the chunks that differ. So zeros remain holes in a
-// new file, which saves space for a preallocated log that is mostly written zeros.
+// copyData copies a range of one file to another, and writes only the chunks that differ. Zeros therefore remain holes
+// in a new file, which saves space for a preallocated log that consists mostly of written zeros.
 func copyData(from io.ReaderAt, to *os.File, at, end int64) error {
 	buf := make([]byte, copyStep)
 	old := make([]byte, copyStep)
@@ -445,7 +448,7 @@ func (l *crashloop) Heal(ctx context.Context) error {
 	l.err = nil // report the error only once
 	l.mu.Unlock()
 	for _, n := range l.nodes {
-		// the node is already running, unless a crash was interrupted
+		// The node is already running, unless a crash was interrupted.
 		if err := l.b.startAgain(ctx, n.Name()); err != nil {
 			errs = append(errs, err)
 			continue

@@ -12,8 +12,8 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// slowfs keeps the files that a power loss needs in a trash directory next to the node's files. That directory is not
-// part of the node's data, and must not be copied with it.
+// The slowfs file system keeps the files that it needs to simulate a power loss in a trash directory next to the node's
+// files. That directory is not part of the node's data, and must not be copied with it.
 func TestCopyTreeSkipsTheSlowfsTrash(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	for _, name := range []string{faultfs.Trash + "/1", "wal/log", "meta"} {
@@ -48,7 +48,7 @@ func TestCopyTreeSkipsTheSlowfsTrash(t *testing.T) {
 func TestCopyTreeStoresZerosAsHoles(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	log := make([]byte, 40*copyStep+100) // explicitly written zeros, not a hole
-	copy(log[3*copyStep-2:], "entry")    // spans two chunks of copyStep bytes
+	copy(log[3*copyStep-2:], "entry")    // spans two chunks of copyChunkSize bytes
 	copy(log[len(log)-3:], "end")
 	if err := os.WriteFile(filepath.Join(from, "log"), log, 0o600); err != nil {
 		t.Fatal(err)

@@ -18,8 +18,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Marker files in a node's data directory: one is created before the fault, and one right after it begins. Which of
-// them survive shows which data the node was restarted with.
+// The names of marker files in a node's data directory. One file is created before the fault, and the other right after
+// the fault begins. The files that survive show which data the node was restarted with.
 const (
 	markerBeforeFault = faultfs.Probing + "-before"
 	markerAfterCopy   = faultfs.Probing + "-after"
@@ -58,7 +58,7 @@ func (m *restartMeter) writeMarker(name string) error {
 }
 
 func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	if !m.marked && m.data == dataOlder { // the copy has been taken, so it lacks this marker
+	if !m.marked && m.data == dataOlder { // the copy of the data has already been taken, so the copy lacks this marker
 		m.marked = true
 		if err := m.writeMarker(markerAfterCopy); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -79,7 +79,7 @@ func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	return r, a, nil
 }
 
-// wrongData describes the nodes whose data is not as requested, or returns "".
+// describeWrongData describes the nodes whose data is not as requested, or returns "".
 func (m *restartMeter) wrongData() (string, error) {
 	var bad []string
 	for _, n := range m.Nodes {
@@ -113,8 +113,8 @@ func (m *restartMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 	return m.KillMeter.Healed(ctx)
 }
 
-// A crashMeter verifies process.crashloop by counting how often each node's main process exited. It ignores child
-// processes, which also exit without a crash, and of which many exit in one crash.
+// A crashLoopMeter verifies process.crashloop by counting how often each node's main process exited. It ignores child
+// processes, because they also exit without a crash, and many of them exit in one crash.
 type crashMeter struct {
 	b        *Bench
 	names    []string
@@ -126,7 +126,7 @@ type crashMeter struct {
 	start  time.Time
 
 	mu      sync.Mutex
-	crashes []*crashRecord // one for each node
+	crashes []*crashRecord // the record of each node
 }
 
 // A crashRecord counts the exits of one node's main process.
@@ -226,7 +226,7 @@ func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	got := m.poll()
 	every := d.Duration("every")
 	elapsed := time.Since(m.start)
-	maxCount := 1 + int(elapsed/every) // for each node; the first crash happens at once
+	maxCount := 1 + int(elapsed/every) // the limit for each node; the first crash happens at once
 	values := fault.Reading{Values: map[string]any{"n": got, "asked": len(m.crashes) * maxCount, "every_ns": int64(elapsed)}}
 	why := fmt.Sprintf("%d crashes of at most %d in %s (requested every %s)", got, len(m.crashes)*maxCount,
 		fault.Short(elapsed), fault.Short(every))
@@ -257,8 +257,8 @@ func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return fault.Judge(values.Values, why, bad)
 }
 
-// minCrashes returns the fewest crashes that a node must have had, given the time since its first one. One crash may be
-// in progress, and a busy host may miss a tenth. If more are missing, they were not injected.
+// minCrashes returns the fewest crashes that a node must have had, given the time since its first crash. One crash may
+// be in progress, and a busy host may miss a tenth of the crashes. If more are missing, they were not injected.
 func minCrashes(since, every time.Duration) int {
 	scheduled := 1 + int(since/every)
 	return max(scheduled-max(scheduled/10, 1), 1)
@@ -302,7 +302,7 @@ func (m *crashMeter) Close() error {
 	return nil
 }
 
-// Shown returns when the first crash was seen.
+// Shown returns when the meter saw the first crash, or false if it saw none.
 func (m *crashMeter) Shown() (at time.Time, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

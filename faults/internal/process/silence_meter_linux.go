@@ -14,7 +14,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// MeterPowerCut is [MeterKill] for nodes that must also be silent while they are down.
+// MeterPowerCut is like [MeterKill], but the meter also verifies that the nodes do not reply on the network while they
+// are down.
 func MeterPowerCut(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := MeterKill(b, site, d)
 	if err == nil {
@@ -24,13 +25,13 @@ func MeterPowerCut(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
 const (
-	synPort     = 1 // usually closed; an accepted connection counts as a reply too
+	synPort     = 1 // this port is usually closed; an accepted connection also counts as a reply
 	synInterval = 10 * time.Millisecond
 	synTimeout  = 900 * time.Millisecond // the kernel would repeat the SYN after a second
 )
 
-// A synProbe tries to connect to a node from the clients' namespace while the node is down.
-// The kernel of a machine that has power replies with RST. One without power does not reply.
+// A synProbe tries to connect to a node from the clients' namespace while the node is down. The kernel of a machine
+// that has power replies with RST. A machine without power does not reply.
 type synProbe struct {
 	watch *downWatch
 
@@ -42,7 +43,7 @@ type synProbe struct {
 // run probes from the exit of the node's last process until the node is started or ctx ends.
 func (p *synProbe) run(ctx context.Context, client *os.File) {
 	err := netns.Do(client, func() error {
-		var open []unix.PollFd // oldest first
+		var open []unix.PollFd // the sockets that await a reply, oldest first
 		defer func() {
 			for _, s := range open {
 				unix.Close(int(s.Fd))
@@ -86,13 +87,13 @@ func (p *synProbe) run(ctx context.Context, client *os.File) {
 	p.err = err
 }
 
-// connect sends one SYN. Its socket is writable once there is a reply.
+// sendSYN sends one SYN and returns its socket, which becomes writable once there is a reply.
 func (p *synProbe) connect() (int, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, err
 	}
-	// without the mark, the SYN would count as a load tool's request
+	// Without the socket mark, the SYN would count as a request of a load tool.
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, netns.OwnMark)
 	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: p.watch.n.IP4().As4(), Port: synPort})
 	if err != nil && err != unix.EINPROGRESS && err != unix.ECONNREFUSED {
@@ -102,8 +103,8 @@ func (p *synProbe) connect() (int, error) {
 	return fd, nil
 }
 
-// judgeSilence stores the counts of the probes in values. why describes the result for silent nodes, and bad has one
-// message for each node that replied.
+// verifyNoReplies stores the counts of the probes in values. why describes the result for nodes that did not reply, and
+// bad has one message for each node that replied.
 func judgeSilence(probes []*synProbe, values map[string]any) (why string, bad []string, err error) {
 	sent := 0
 	answered := 0

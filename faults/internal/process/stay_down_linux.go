@@ -35,10 +35,11 @@ func (b *Bench) StayDown(ctx context.Context, names []string, dead fault.Injecti
 	return permanentKill{dead, nodes}, nil
 }
 
-// Set changes nothing: a node is down or it is not.
+// Set does nothing, because a kill has no intensity to change.
 func (permanentKill) Set(context.Context, fault.Dose) error { return nil }
 
-// Heal takes the nodes out of the run. A node that an action has removed or added meanwhile keeps that membership.
+// Heal marks the nodes as down for the rest of the run. A node that an action has removed or added meanwhile keeps that
+// membership.
 func (s permanentKill) Heal(ctx context.Context) error {
 	for _, n := range s.nodes {
 		if m := n.Membership(); m == cluster.Member || m == cluster.Leaving {

@@ -11,21 +11,23 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// stuckTasks detects the threads of a node that a freeze cannot reach because they are in uninterruptible sleep, for
-// example on a hung disk. Such threads freeze before they run any user code. So the node is effectively paused,
-// although the kernel does not report it as frozen.
+// A stuckThreadScanner detects the threads of a node that a freeze cannot stop because they are in uninterruptible
+// sleep, for example on a hung disk. Such threads freeze before they run any user code. The node is therefore
+// effectively paused, although the kernel does not report it as frozen.
 type stuckTasks struct {
-	bySIGSTOP bool      // the pause uses SIGSTOP, so a thread in ordinary sleep may still wake up and run
+	bySIGSTOP bool      // true if the pause uses SIGSTOP, so a thread in ordinary sleep may still wake up and run
 	lastScan  time.Time // time of the latest scan
 	asleep    map[int]string
-	running   bool // the latest scan found a thread that may be running
-	confirmed bool // the stuck threads are the only ones that are not frozen yet
+	running   bool // true if the latest scan found a thread that may be running
+	confirmed bool // true if the stuck threads are the only threads that are not frozen yet
 }
 
 const (
-	// time from the freeze to the first scan; scans are expensive, and nearly all freezes finish sooner
+	// firstStuckScanDelay is the time from the freeze to the first scan of the threads. Scans are expensive, and nearly
+	// all freezes finish sooner.
 	firstStuckScanDelay = 10 * time.Millisecond
-	// time between two scans; a thread that was just woken to be frozen is running in one of them
+	// stuckScanInterval is the time between two scans. A thread that was just woken to be frozen shows as running in
+	// one of the two scans.
 	stuckScanInterval = 2 * time.Millisecond
 )
 
@@ -46,7 +48,7 @@ func (s *stuckTasks) onlyStuckRemain(n *cluster.Node) bool {
 			case t.State == 'R', s.bySIGSTOP && t.State == 'S':
 				s.running = true
 			case t.State == 'D' && t.Waiting != "__refrigerator":
-				// __refrigerator is where the v1 freezer holds threads
+				// The check excludes __refrigerator, the kernel function in which the cgroup v1 freezer holds threads.
 				s.asleep[t.TID] = fmt.Sprintf("thread %d (%s) of %s in uninterruptible sleep", t.TID, t.Name, n.Name())
 				if t.Waiting != "" {
 					s.asleep[t.TID] += " in " + t.Waiting
