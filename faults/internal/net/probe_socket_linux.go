@@ -24,7 +24,7 @@ func (s udpSocket) send(to probeSocket, all []byte, frames [][]byte) {
 	}
 }
 
-// A craftedSocket sends probes with hand-built headers, so that they have the protocol and the port that a packet
+// A craftedSocket builds the headers of its probes itself, so that they have the protocol and the port that a packet
 // filter selects.
 type craftedSocket struct{ *stamp.Crafted }
 

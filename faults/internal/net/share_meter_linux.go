@@ -527,8 +527,7 @@ func (b *Bench) receivers(links []fault.Link) (all []receiver, err error) {
 
 func (d *checksumCounter) count() (sum int64, err error) {
 	for _, p := range d.receivers {
-		// The kernel does not verify the checksums of probes with hand-built headers, so their socket counts the
-		// errors.
+		// The kernel does not verify the checksums of a craftedSocket's probes, so the socket counts the errors itself.
 		if s, ok := d.probes.sockets[p.name].(craftedSocket); ok {
 			sum += s.Corrupted.Load()
 			continue
