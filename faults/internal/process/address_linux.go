@@ -32,14 +32,14 @@ const addressReplyTimeout = 20 * time.Millisecond
 
 // An addressCheck verifies that one node has a new IP address, as "address: new" requests.
 type addressCheck struct {
-	n            *cluster.Node
+	node         *cluster.Node
 	oldAddr      netip.Addr
 	verifiedAddr netip.Addr // the new address; invalid until the probe has reached it
 }
 
 // verifyAddressChanges probes each node's address change, and stores the number of verified changes in values. why
 // describes the verified changes, and bad has one message for each node whose change was not verified.
-func judgeAddresses(
+func verifyAddressChanges(
 	c *cluster.Cluster, checks []*addressCheck, values map[string]any,
 ) (why string, bad []string, err error) {
 	wrong := make([]string, len(checks))
@@ -49,9 +49,9 @@ func judgeAddresses(
 	})
 	for i, a := range checks {
 		if wrong[i] != "" {
-			bad = append(bad, a.n.Name()+": "+wrong[i])
+			bad = append(bad, a.node.Name()+": "+wrong[i])
 		} else {
-			why += fmt.Sprintf("; %s now has %s, and %s is silent", a.n.Name(), a.verifiedAddr, a.oldAddr)
+			why += fmt.Sprintf("; %s now has %s, and %s is silent", a.node.Name(), a.verifiedAddr, a.oldAddr)
 		}
 	}
 	values["new_addresses_n"] = len(checks) - len(bad)
@@ -64,19 +64,19 @@ func (a *addressCheck) probe(c *cluster.Cluster) (string, error) {
 	if a.verifiedAddr.IsValid() {
 		return "", nil
 	}
-	newAddr := a.n.IP4()
+	newAddr := a.node.IP4()
 	if newAddr == a.oldAddr {
 		return fmt.Sprintf("still has the address %s", newAddr), nil
 	}
-	control := c.ProbeAddr(a.n.Name())
-	got, err := countArrivals(c.ClientNetNS(), a.n, a.oldAddr, newAddr, control)
+	control := c.ProbeAddr(a.node.Name())
+	got, err := countArrivals(c.ClientNetNS(), a.node, a.oldAddr, newAddr, control)
 	// A link fault has dropped the datagrams, so send them from the node's own namespace.
 	if err == nil && got[control] < datagramsPerAddress {
-		got, err = countArrivals(a.n.NetNS(), a.n, a.oldAddr, newAddr)
+		got, err = countArrivals(a.node.NetNS(), a.node, a.oldAddr, newAddr)
 	}
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("probe the addresses of %s: %w", a.n.Name(), err)
+		return "", fmt.Errorf("probe the addresses of %s: %w", a.node.Name(), err)
 	case got[newAddr] == 0:
 		return fmt.Sprintf("no packet reached its new address %s", newAddr), nil
 	case got[a.oldAddr] > 0 || repliesToSYN(c.ClientNetNS(), a.oldAddr):

@@ -15,10 +15,10 @@ import (
 // sandbox's init has a new child in the node's cgroup. Both events are observed in the kernel, independently of the
 // fault's provider. The time that the new process needs to start serving is not included; that time is measured on its
 // listening socket.
-type downWatch struct {
-	n      *cluster.Node
-	old    []*proc.Pidfd
-	starts int // how often the node had been started when oldProcs was opened
+type downtimeWatcher struct {
+	node       *cluster.Node
+	oldProcs   []*proc.Pidfd
+	startCount int // how often the node had been started when oldProcs was opened
 
 	mu sync.Mutex
 	// when the last old process exited and when a new process appeared; zero until then
@@ -34,9 +34,9 @@ const newProcessPollInterval = time.Millisecond
 const alivePollInterval = 5 * time.Millisecond
 
 // run watches the node until it has a new process or ctx ends.
-func (w *downWatch) run(ctx context.Context) {
+func (w *downtimeWatcher) run(ctx context.Context) {
 	alive := time.Now() // the last time that a process was known to be alive
-	for _, fd := range w.old {
+	for _, fd := range w.oldProcs {
 		for now := time.Now(); !fd.Ended(); now = time.Now() {
 			alive = now
 			wait, cancel := context.WithTimeout(ctx, alivePollInterval)
@@ -52,7 +52,7 @@ func (w *downWatch) run(ctx context.Context) {
 	w.exitUncertainty = w.exitedAt.Sub(alive)
 	w.mu.Unlock()
 	// Until the node is restarted, a new child of init can only be an orphan that the old program forked late.
-	for !w.restarted() || !w.hasNewProcess() {
+	for !w.restartHasBegun() || !w.hasNewProcess() {
 		if !fault.Sleep(ctx, newProcessPollInterval) {
 			return
 		}
@@ -63,26 +63,26 @@ func (w *downWatch) run(ctx context.Context) {
 }
 
 // restartHasBegun reports whether the node has been started again, or is being started.
-func (w *downWatch) restarted() bool { return w.n.Lives() > w.starts }
+func (w *downtimeWatcher) restartHasBegun() bool { return w.node.Lives() > w.startCount }
 
 // hasNewProcess reports whether the node's cgroup has a new child of the sandbox's init. Other processes in the cgroup,
 // such as load processes and probes, do not count.
-func (w *downWatch) hasNewProcess() bool {
-	pids, err := w.n.Pids()
+func (w *downtimeWatcher) hasNewProcess() bool {
+	pids, err := w.node.Pids()
 	if err != nil {
 		return false
 	}
 	return slices.ContainsFunc(pids, func(pid int) bool {
-		if slices.ContainsFunc(w.old, func(fd *proc.Pidfd) bool { return fd.PID() == pid }) {
+		if slices.ContainsFunc(w.oldProcs, func(fd *proc.Pidfd) bool { return fd.PID() == pid }) {
 			return false
 		}
 		st, err := proc.ReadStat(pid)
-		return err == nil && st.PPID == w.n.InitPid()
+		return err == nil && st.PPID == w.node.InitPid()
 	})
 }
 
 // downtime returns how long the node has been without a process so far, and whether the downtime is over.
-func (w *downWatch) downtime() (d time.Duration, over bool) {
+func (w *downtimeWatcher) downtime() (d time.Duration, over bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -95,7 +95,7 @@ func (w *downWatch) downtime() (d time.Duration, over bool) {
 }
 
 // uncertainty returns how much longer than measured the downtime may have been.
-func (w *downWatch) uncertainty() time.Duration {
+func (w *downtimeWatcher) uncertainty() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.exitUncertainty

@@ -23,8 +23,8 @@ const (
 // is tracked and locked separately, so the nodes of one fault go down at the same time, and a node that is slow to exit
 // or to start does not delay other nodes.
 type Downs struct {
-	b       *fault.Bench
-	ledgers sync.Map // maps a node's name to a *fault.Ledger of the signals that faults requested
+	bench          *fault.Bench
+	requestsByNode sync.Map // maps a node's name to a *fault.Ledger of the signals that faults requested
 
 	mu             sync.Mutex
 	neverRestarted []*cluster.Node // nodes that faults with "restart: never" have taken down permanently
@@ -35,30 +35,30 @@ type Downs struct {
 func (s *Downs) Inject(
 	ctx context.Context, nodes []string, d fault.Dose, value func(fault.Dose) (syscall.Signal, error),
 ) (fault.Injection, error) {
-	if _, err := s.b.Nodes(nodes); err != nil {
+	if _, err := s.bench.Nodes(nodes); err != nil {
 		return nil, err
 	}
-	return injectEach(ctx, nodes, func(node string) (fault.Injection, error) {
-		return s.ledger(node).Inject(ctx, []string{node}, d, value)
+	return injectOnEachNode(ctx, nodes, func(node string) (fault.Injection, error) {
+		return s.requestsFor(node).Inject(ctx, []string{node}, d, value)
 	})
 }
 
 // Asked reports whether a fault keeps a node down. It waits for a kill or a start in progress.
-func (s *Downs) Asked(node string) bool { return s.ledger(node).Asked(node) }
+func (s *Downs) Asked(node string) bool { return s.requestsFor(node).Asked(node) }
 
 // injectSignal calls Inject for one node and a fixed signal.
-func (s *Downs) signal(ctx context.Context, node string, sig syscall.Signal) (fault.Injection, error) {
+func (s *Downs) injectSignal(ctx context.Context, node string, sig syscall.Signal) (fault.Injection, error) {
 	return s.Inject(ctx, []string{node}, nil, func(fault.Dose) (syscall.Signal, error) { return sig, nil })
 }
 
-func (s *Downs) ledger(node string) *fault.Ledger[string, syscall.Signal] {
-	l, _ := s.ledgers.LoadOrStore(node, &fault.Ledger[string, syscall.Signal]{Apply: s.apply})
+func (s *Downs) requestsFor(node string) *fault.Ledger[string, syscall.Signal] {
+	l, _ := s.requestsByNode.LoadOrStore(node, &fault.Ledger[string, syscall.Signal]{Apply: s.apply})
 	return l.(*fault.Ledger[string, syscall.Signal])
 }
 
 // apply kills a node with the most recently requested signal, or starts it again if no request is left.
 func (s *Downs) apply(ctx context.Context, node string, requested []syscall.Signal) error {
-	n, err := s.b.Node(node)
+	n, err := s.bench.Node(node)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (s *Downs) apply(ctx context.Context, node string, requested []syscall.Sign
 		if m := n.Membership(); n.Running() || m == cluster.Spare || m == cluster.Removed {
 			return n.PowerOn() // The kill failed, or the node need not run, so only restore its network.
 		}
-		return admin.Launch(ctx, s.b, n)
+		return admin.Launch(ctx, s.bench, n)
 	}
 	sig := requested[len(requested)-1]
 	switch sig {
@@ -91,7 +91,7 @@ func (s *Downs) apply(ctx context.Context, node string, requested []syscall.Sign
 type perNodeInjections []fault.Injection
 
 // injectOnEachNode calls inject for all nodes at the same time. If one injection fails, it heals the others.
-func injectEach(
+func injectOnEachNode(
 	ctx context.Context, nodes []string, inject func(string) (fault.Injection, error),
 ) (perNodeInjections, error) {
 	all := make(perNodeInjections, len(nodes))

@@ -20,7 +20,7 @@ type Bench struct {
 	Downs        Downs
 	stuckThreads sync.Map // maps a node's name to a description of the threads that its latest freeze did not stop
 
-	emulated sync.Map // maps a node's name to whether its latest gc.pause was emulated by a freeze
+	gcPauseEmulated sync.Map // maps a node's name to whether its latest gc.pause was emulated by a freeze
 
 	namedPauses fault.Ledger[string, string] // for each node, the names of the processes that faults have paused
 	// stoppedPids holds, for each node, the pids of the processes that were paused by name. It is guarded by the mutex
@@ -33,10 +33,10 @@ func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at, Frozen: map[string]*fault.Ledger[string, bool]{}}
-	b.Downs.b = at
+	b.Downs.bench = at
 	b.namedPauses.Apply = fault.PerNode(at, b.stopNamed)
 	b.stoppedPids = map[*cluster.Node][]int{}
-	for _, provider := range pauseProviders {
+	for _, provider := range pauseProviderNames {
 		b.Frozen[provider] = &fault.Ledger[string, bool]{Apply: func(ctx context.Context, node string, requested []bool) error {
 			return b.setFrozen(ctx, provider, node, len(requested) > 0)
 		}}
@@ -47,7 +47,7 @@ func newBench(at *fault.Bench) *Bench {
 // Faults lists the kinds of process faults, each with its providers, its meter and its calibration settings.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "process.pause", Meter: meterPause,
+		Kind: "process.pause", Meter: newProcessPauseMeter,
 		Sources: []fault.Source[Bench]{
 			fault.By("freezer2", NewPause("freezer2")),
 			fault.By("sigstop", NewPause("sigstop")),
@@ -57,19 +57,19 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},
 	},
 	{
-		Kind: "process.kill", Meter: withNamedMeter(MeterKill),
-		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGKILL))},
+		Kind: "process.kill", Meter: withNamedKillMeter(MeterKill),
+		Sources: []fault.Source[Bench]{fault.By("signal", killProviderFor(syscall.SIGKILL))},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},
 	},
 	{
-		Kind: "process.term", Meter: withNamedMeter(meterTerm),
-		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGTERM))},
+		Kind: "process.term", Meter: withNamedKillMeter(newTermMeter),
+		Sources: []fault.Source[Bench]{fault.By("signal", killProviderFor(syscall.SIGTERM))},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},
 	},
 	{
-		Kind: "process.restart", Meter: meterRestart,
+		Kind: "process.restart", Meter: newRestartMeter,
 		Sources: []fault.Source[Bench]{fault.Via("signal", nil, (*Bench).injectRestart, nil)},
 		Trial: fault.Trial[Bench]{
 			Hold: 2500 * time.Millisecond, Print: printRestart,
@@ -83,7 +83,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "process.crashloop", Meter: meterCrashloop,
+		Kind: "process.crashloop", Meter: newCrashLoopMeter,
 		Sources: []fault.Source[Bench]{fault.Via("signal", nil, (*Bench).injectCrashloop, nil)},
 		Trial: fault.Trial[Bench]{
 			Hold: 3 * time.Second, Doses: fault.Times("every", 200, 300, 500, 750, 1000),

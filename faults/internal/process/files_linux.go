@@ -21,20 +21,20 @@ func Resources(n *cluster.Node) []fault.Resource {
 		return nil
 	}
 	return []fault.Resource{{Name: "files", Dose: fault.Dose{"limit": limit}, Meter: func() (fault.Meter, error) {
-		return filesMeter{n, limit}, nil
+		return fileLimitMeter{n, limit}, nil
 	}}}
 }
 
 // A fileLimitMeter reads the limit of open files that the kernel enforces on each process of a node. The limit belongs
 // to a process, so a probe that opened files would verify only its own limit.
-type filesMeter struct {
+type fileLimitMeter struct {
 	node  *cluster.Node
 	limit int64
 }
 
-func (filesMeter) Baseline(context.Context) (fault.Reading, error) { return fault.Reading{}, nil }
+func (fileLimitMeter) Baseline(context.Context) (fault.Reading, error) { return fault.Reading{}, nil }
 
-func (m filesMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m fileLimitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	limits := m.hardLimits()
 	// A node without a readiness probe may still be running its launcher, which has yet to set the limit.
 	for range maxLimitPolls {
@@ -62,7 +62,7 @@ const (
 
 // Undone returns a reason if a process of the node may open more files than the limit allows, and "" otherwise. It
 // implements [fault.UndoDetector].
-func (m filesMeter) Undone(context.Context, fault.Dose) string {
+func (m fileLimitMeter) Undone(context.Context, fault.Dose) string {
 	limits := m.hardLimits()
 	if len(limits) == 0 || slices.Max(limits) <= m.limit {
 		return ""
@@ -70,15 +70,15 @@ func (m filesMeter) Undone(context.Context, fault.Dose) string {
 	return fmt.Sprintf("a process of %s may open %d files, not %d", m.node.Name(), slices.Max(limits), m.limit)
 }
 
-func (filesMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
+func (fileLimitMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
 	return fault.Reading{}, fault.Answer{}, errors.ErrUnsupported
 }
 
-func (filesMeter) Close() error { return nil }
+func (fileLimitMeter) Close() error { return nil }
 
 // hardLimits returns the hard limit of each of the node's own processes. The load processes of faults share the node's
 // cgroup, but not its PID namespace. Any process may exit meanwhile, so errors only shorten the result.
-func (m filesMeter) hardLimits() (limits []int64) {
+func (m fileLimitMeter) hardLimits() (limits []int64) {
 	namespace := func(pid int) string {
 		name, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
 		return name

@@ -21,16 +21,16 @@ func CanPauseGC(nodes []*cluster.Node) bool {
 
 // A gcEmulation injects gc.pause into any program by freezing its processes.
 type gcEmulation struct {
-	b     *Bench
-	pause *pauseFault // nil until a call of Probe has succeeded
+	bench *Bench
+	pause *pauseProvider // nil until a call of Probe has succeeded
 }
 
 // NewGCEmulation returns the provider of gc.pause for programs whose runtime does not accept a request for a pause.
-func NewGCEmulation(b *Bench) fault.Provider { return &gcEmulation{b: b} }
+func NewGCEmulation(b *Bench) fault.Provider { return &gcEmulation{bench: b} }
 
 func (g *gcEmulation) Probe(ctx context.Context) (err error) {
 	if g.pause == nil {
-		g.pause, err = g.b.firstPauseProvider(ctx)
+		g.pause, err = g.bench.firstPauseProvider(ctx)
 	}
 	return err
 }
@@ -39,17 +39,17 @@ func (g *gcEmulation) Inject(ctx context.Context, site fault.Site, d fault.Dose)
 	if err := g.Probe(ctx); err != nil {
 		return nil, err
 	}
-	g.b.SetEmulated(site.Nodes, true)
+	g.bench.SetEmulated(site.Nodes, true)
 	return g.pause.Inject(ctx, site, d)
 }
 
 // SetEmulated records whether the gc.pause that is starting on the nodes is emulated, so that the meter can report it.
 func (b *Bench) SetEmulated(nodes []string, emulated bool) {
 	for _, n := range nodes {
-		b.emulated.Store(n, emulated)
+		b.gcPauseEmulated.Store(n, emulated)
 	}
 }
 
 func (b *Bench) isEmulated(nodes []string) bool {
-	return slices.ContainsFunc(nodes, func(n string) bool { is, _ := b.emulated.Load(n); return is == true })
+	return slices.ContainsFunc(nodes, func(n string) bool { is, _ := b.gcPauseEmulated.Load(n); return is == true })
 }

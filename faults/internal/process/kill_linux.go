@@ -12,66 +12,66 @@ import (
 )
 
 // A killProvider sends SIGKILL or SIGTERM to a node's processes, and later starts the node's program again.
-type killFault struct {
-	b   *Bench
-	sig syscall.Signal
+type killProvider struct {
+	bench *Bench
+	sig   syscall.Signal
 }
 
-func newKill(sig syscall.Signal) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &killFault{b, sig} }
+func killProviderFor(sig syscall.Signal) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &killProvider{b, sig} }
 }
 
 // Probe has nothing to check: a host that can start a node can kill it.
-func (f *killFault) Probe(context.Context) error { return nil }
+func (f *killProvider) Probe(context.Context) error { return nil }
 
 // Inject signals all nodes at the same time and returns when the last one is down. The
 // downtime of each node counts from the exit of its own last process.
-func (f *killFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	if _, err := f.b.Nodes(site.Nodes); err != nil {
+func (f *killProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	if _, err := f.bench.Nodes(site.Nodes); err != nil {
 		return nil, err
 	}
 	restart := d.Duration("restart")
-	all, err := injectEach(ctx, site.Nodes, func(node string) (fault.Injection, error) {
+	all, err := injectOnEachNode(ctx, site.Nodes, func(node string) (fault.Injection, error) {
 		dead, err := f.takeDown(ctx, node, d)
 		if err != nil || d.StaysDown() {
 			return dead, err
 		}
 		died := time.Now()
-		if err := f.b.Readdress(ctx, node, d); err != nil {
+		if err := f.bench.Readdress(ctx, node, d); err != nil {
 			return nil, fault.Abort(ctx, err, dead)
 		}
-		return f.b.newKillInjection(ctx, []string{node}, dead, died, restart), nil
+		return f.bench.newKillInjection(ctx, []string{node}, dead, died, restart), nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	if d.StaysDown() {
-		return f.b.StayDown(ctx, site.Nodes, all)
+		return f.bench.StayDown(ctx, site.Nodes, all)
 	}
 	return withRestart(all, restart), nil
 }
 
 // gracePeriodOf returns the time that a program has to exit after SIGTERM. The default of 10 s is the same as Docker's.
-func graceOf(d fault.Dose) time.Duration { return cmp.Or(d.Duration("grace"), 10*time.Second) }
+func gracePeriodOf(d fault.Dose) time.Duration { return cmp.Or(d.Duration("grace"), 10*time.Second) }
 
 // takeDown signals a node and waits until it has no process. A graceful shutdown runs without holding the node's lock
 // in [Downs], because it may take long, and another fault may kill the node meanwhile.
-func (f *killFault) takeDown(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
+func (f *killProvider) takeDown(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
 	if d.Has("process") {
 		return f.killNamed(ctx, node, d)
 	}
 	if f.sig != syscall.SIGTERM {
-		return f.b.Downs.signal(ctx, node, f.sig)
+		return f.bench.Downs.injectSignal(ctx, node, f.sig)
 	}
-	n, err := f.b.Node(node)
+	n, err := f.bench.Node(node)
 	if err != nil {
 		return nil, err
 	}
-	hold, err := f.b.Downs.signal(ctx, node, DyingAnyway)
+	hold, err := f.bench.Downs.injectSignal(ctx, node, DyingAnyway)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.Terminate(ctx, graceOf(d)); err != nil {
+	if err := n.Terminate(ctx, gracePeriodOf(d)); err != nil {
 		return nil, fault.Abort(ctx, err, hold)
 	}
 	return hold, nil
@@ -87,14 +87,14 @@ func (b *Bench) ComeBack(
 
 // A killInjection keeps nodes down until it is healed or their restart is due.
 type killInjection struct {
-	b     *Bench
-	nodes []string
-	dead  fault.Injection
+	bench    *Bench
+	nodes    []string
+	keepDown fault.Injection
 
-	cancel    context.CancelFunc
-	started   chan struct{} // closed when the restart timer has started the nodes, or never will
-	timerDone chan struct{} // closed when the restart timer's goroutine has returned
-	readyAt   time.Time     // when the nodes were ready again, or zero; valid once timerDone is closed
+	cancel       context.CancelFunc
+	nodesStarted chan struct{} // closed when the restart timer has started the nodes, or never will
+	timerDone    chan struct{} // closed when the restart timer's goroutine has returned
+	readyAt      time.Time     // when the nodes were ready again, or zero; valid once timerDone is closed
 }
 
 // newKillInjection returns the injection for nodes that the injection dead keeps down. If after is positive, it starts
@@ -102,14 +102,14 @@ type killInjection struct {
 func (b *Bench) newKillInjection(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) *killInjection {
-	k := &killInjection{b: b, nodes: nodes, dead: dead, started: make(chan struct{}), timerDone: make(chan struct{})}
+	k := &killInjection{bench: b, nodes: nodes, keepDown: dead, nodesStarted: make(chan struct{}), timerDone: make(chan struct{})}
 	ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer close(k.timerDone)
 		// If the start or the wait fails here, Heal repeats it and reports the error.
 		up := after > 0 && fault.Sleep(ctx, time.Until(died.Add(after))) && dead.Heal(context.WithoutCancel(ctx)) == nil
-		close(k.started)
-		if up && k.waitBack(ctx) == nil {
+		close(k.nodesStarted)
+		if up && k.waitUntilReady(ctx) == nil {
 			k.readyAt = time.Now()
 		}
 	}()
@@ -126,16 +126,16 @@ func (k *killInjection) Heal(ctx context.Context) error {
 	if !k.readyAt.IsZero() {
 		return nil
 	}
-	return errors.Join(k.dead.Heal(ctx), k.waitBack(ctx))
+	return errors.Join(k.keepDown.Heal(ctx), k.waitUntilReady(ctx))
 }
 
 // waitUntilReady waits until all restarted nodes are ready.
-func (k *killInjection) waitBack(ctx context.Context) error {
-	nodes, err := k.b.Nodes(k.nodes)
+func (k *killInjection) waitUntilReady(ctx context.Context) error {
+	nodes, err := k.bench.Nodes(k.nodes)
 	if err != nil {
 		return err
 	}
-	return runConcurrently(len(nodes), func(i int) error { return k.b.WaitBack(ctx, nodes[i]) })
+	return runConcurrently(len(nodes), func(i int) error { return k.bench.WaitBack(ctx, nodes[i]) })
 }
 
 // A timedRestart is a set of kills whose nodes restart after a given time, so that the fault ends by itself.
@@ -153,7 +153,7 @@ func withRestart(kills perNodeInjections, after time.Duration) fault.Injection {
 	go func() {
 		defer close(r.done)
 		for _, k := range kills {
-			<-k.(*killInjection).started
+			<-k.(*killInjection).nodesStarted
 		}
 	}()
 	return r
@@ -204,7 +204,7 @@ func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
 
 // startAgain starts a node that is not running, unless a fault keeps it down.
 func (b *Bench) startAgain(ctx context.Context, node string) error {
-	hold, err := b.Downs.signal(ctx, node, DyingAnyway)
+	hold, err := b.Downs.injectSignal(ctx, node, DyingAnyway)
 	if err != nil {
 		return err
 	}

@@ -21,33 +21,33 @@ import (
 type KillMeter struct {
 	B            *Bench
 	StaysDown    bool // true if the fault has "restart: never"
-	names        []string
-	restart      time.Duration
-	grace        time.Duration // time allowed for the exit after SIGTERM; 0 for other signals
+	nodeNames    []string
+	restartDelay time.Duration
+	gracePeriod  time.Duration // time allowed for the exit after SIGTERM; 0 for other signals
 	mustBeSilent bool          // true if the nodes must not reply on the network while they are down
 
 	liveness.Monitors
-	oldProcs      []*proc.Pidfd   // the processes that ran before the kill
-	oldProcNodes  []string        // the node's name for each entry of oldProcs
-	downWatches   []*downWatch    // the watcher of each node
-	synProbes     []*synProbe     // the probe of each node, if mustBeSilent is set
-	addressChecks []*addressCheck // the address check of each node
-	cancel        context.CancelFunc
-	wg            sync.WaitGroup
-	watchStart    time.Time
+	oldProcs         []*proc.Pidfd      // the processes that ran before the kill
+	oldProcNodes     []string           // the node's name for each entry of oldProcs
+	downtimeWatchers []*downtimeWatcher // the watcher of each node
+	synProbes        []*synProbe        // the probe of each node, if mustBeSilent is set
+	addressChecks    []*addressCheck    // the address check of each node
+	cancel           context.CancelFunc
+	wg               sync.WaitGroup
+	watchStart       time.Time
 }
 
 // MeterKill returns the meter of process.kill, which is a [*KillMeter].
 func MeterKill(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m := &KillMeter{B: b, names: site.Nodes, restart: d.Duration("restart"), StaysDown: d.StaysDown()}
+	m := &KillMeter{B: b, nodeNames: site.Nodes, restartDelay: d.Duration("restart"), StaysDown: d.StaysDown()}
 	m.Signal = liveness.Port
 	return m, nil
 }
 
-func meterTerm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newTermMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := MeterKill(b, site, d)
 	if err == nil {
-		m.(*KillMeter).grace = graceOf(d)
+		m.(*KillMeter).gracePeriod = gracePeriodOf(d)
 	}
 	return m, err
 }
@@ -69,10 +69,10 @@ func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if fault.Hurried(ctx) { // a run that is optimized for speed does not need the exact length of the outage
 		interval = minGap
 	}
-	if err := m.Start(ctx, m.B.Bench, m.names, interval, minGap); err != nil {
+	if err := m.Start(ctx, m.B.Bench, m.nodeNames, interval, minGap); err != nil {
 		return fault.Reading{}, err
 	}
-	if err := m.watch(); err != nil {
+	if err := m.startWatching(); err != nil {
 		return fault.Reading{}, err
 	}
 	return fault.Reading{Values: map[string]any{"n": len(m.oldProcs)}}, nil
@@ -84,20 +84,20 @@ func (m *KillMeter) Fires() {
 	if m.cancel == nil {
 		return
 	}
-	_ = m.unwatch()
-	if m.watch() != nil { // a process may have just exited, so try once more
-		_ = m.unwatch()
-		_ = m.watch()
+	_ = m.stopWatching()
+	if m.startWatching() != nil { // a process may have just exited, so try once more
+		_ = m.stopWatching()
+		_ = m.startWatching()
 	}
 }
 
 // startWatching opens pidfds for the nodes' processes and starts to measure their downtime. For a node that is already
 // down, the downtime counts from this call.
-func (m *KillMeter) watch() error {
-	own, cancel := context.WithCancel(context.Background())
+func (m *KillMeter) startWatching() error {
+	watchCtx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	for _, n := range m.Nodes {
-		w := &downWatch{n: n, starts: n.Lives()}
+		w := &downtimeWatcher{node: n, startCount: n.Lives()}
 		pids, err := n.Pids()
 		if err != nil {
 			return fmt.Errorf("list processes of %s: %w", n.Name(), err)
@@ -112,15 +112,15 @@ func (m *KillMeter) watch() error {
 			}
 			m.oldProcs = append(m.oldProcs, fd)
 			m.oldProcNodes = append(m.oldProcNodes, n.Name())
-			w.old = append(w.old, fd)
+			w.oldProcs = append(w.oldProcs, fd)
 		}
-		m.downWatches = append(m.downWatches, w)
-		m.addressChecks = append(m.addressChecks, &addressCheck{n: n, oldAddr: n.IP4()})
-		m.wg.Go(func() { w.run(own) })
+		m.downtimeWatchers = append(m.downtimeWatchers, w)
+		m.addressChecks = append(m.addressChecks, &addressCheck{node: n, oldAddr: n.IP4()})
+		m.wg.Go(func() { w.run(watchCtx) })
 		if m.mustBeSilent {
-			p := &synProbe{watch: w}
+			p := &synProbe{downtimeWatcher: w}
 			m.synProbes = append(m.synProbes, p)
-			m.wg.Go(func() { p.run(own, m.B.Cluster.ClientNetNS()) })
+			m.wg.Go(func() { p.run(watchCtx, m.B.Cluster.ClientNetNS()) })
 		}
 	}
 	m.watchStart = time.Now()
@@ -128,7 +128,7 @@ func (m *KillMeter) watch() error {
 }
 
 // stopWatching stops the goroutines that startWatching started, and closes the pidfds.
-func (m *KillMeter) unwatch() error {
+func (m *KillMeter) stopWatching() error {
 	m.cancel()
 	m.wg.Wait() // wait first, because the goroutines use the pidfds
 	var errs []error
@@ -137,7 +137,7 @@ func (m *KillMeter) unwatch() error {
 	}
 	m.oldProcs = nil
 	m.oldProcNodes = nil
-	m.downWatches = nil
+	m.downtimeWatchers = nil
 	m.synProbes = nil
 	m.addressChecks = nil
 	return errors.Join(errs...)
@@ -155,7 +155,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	killed := map[string]bool{}
 	var problems []string
 	for i, n := range m.Nodes {
-		if len(m.downWatches[i].old) == 0 { // the node was already down
+		if len(m.downtimeWatchers[i].oldProcs) == 0 { // the node was already down
 			killed[n.Name()] = true
 		}
 	}
@@ -171,26 +171,26 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	restartedLate := 0
 	for i := range m.Of {
 		longest := m.longestOutage(i, end)
-		downtime, over := m.downWatches[i].downtime()
+		downtime, over := m.downtimeWatchers[i].downtime()
 		down = append(down, downtime)
 		silent = append(silent, longest)
 		if !killed[m.Nodes[i].Name()] {
 			continue
 		}
-		if silent := time.Since(m.lastServing(i)); !over && silent < downtime-10*liveness.Interval {
+		if silent := time.Since(m.lastListeningTime(i)); !over && silent < downtime-10*liveness.Interval {
 			undone = true
 			problems = append(problems, fmt.Sprintf("%s: another program restarted the node: "+
 				"its port was open %s after its exit", m.Nodes[i].Name(), fault.Short(downtime-silent)))
 		}
 		// A downtime that is still going on can be too long, but not too short.
-		early := fault.Tolerance(m.restart, downtimeEarlyFraction, minDowntimeEarlyTolerance)
-		late := fault.Tolerance(m.restart, downtimeLateFraction, minDowntimeLateTolerance)
-		early += m.downWatches[i].uncertainty()
-		if m.restart > 0 && ((over && downtime < m.restart-early) || downtime > m.restart+late) {
+		early := fault.Tolerance(m.restartDelay, downtimeEarlyFraction, minDowntimeEarlyTolerance)
+		late := fault.Tolerance(m.restartDelay, downtimeLateFraction, minDowntimeLateTolerance)
+		early += m.downtimeWatchers[i].uncertainty()
+		if m.restartDelay > 0 && ((over && downtime < m.restartDelay-early) || downtime > m.restartDelay+late) {
 			problems = append(problems, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
-				m.Nodes[i].Name(), fault.Short(downtime), fault.Short(m.restart), fault.Short(early),
+				m.Nodes[i].Name(), fault.Short(downtime), fault.Short(m.restartDelay), fault.Short(early),
 				fault.Short(late)))
-			if downtime > m.restart {
+			if downtime > m.restartDelay {
 				restartedLate++
 			}
 		}
@@ -206,11 +206,11 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		fault.Plural(len(killed), "node")) +
 		fmt.Sprintf("down for %s, not serving for %s so far",
 			fault.Short(stats.Quantile(down, 1)), fault.Short(stats.Quantile(silent, 1)))
-	if m.grace > 0 {
+	if m.gracePeriod > 0 {
 		why += m.describeShutdown(values.Values)
 	}
 	if m.mustBeSilent {
-		quiet, replied, err := judgeSilence(m.synProbes, values.Values)
+		quiet, replied, err := verifyNoReplies(m.synProbes, values.Values)
 		if err != nil {
 			return values, fault.Answer{}, err
 		}
@@ -218,7 +218,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		problems = append(problems, replied...)
 	}
 	if d.NewAddress() {
-		moved, wrong, err := judgeAddresses(m.B.Cluster, m.addressChecks, values.Values)
+		moved, wrong, err := verifyAddressChanges(m.B.Cluster, m.addressChecks, values.Values)
 		if err != nil {
 			return values, fault.Answer{}, err
 		}
@@ -238,25 +238,25 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 func (m *KillMeter) describeShutdown(values map[string]any) string {
 	var longest time.Duration
 	var killed []string
-	for _, w := range m.downWatches {
+	for _, w := range m.downtimeWatchers {
 		w.mu.Lock()
 		took := w.exitedAt.Sub(m.watchStart)
 		w.mu.Unlock()
 		longest = max(longest, took)
-		if took >= m.grace {
-			killed = append(killed, w.n.Name())
+		if took >= m.gracePeriod {
+			killed = append(killed, w.node.Name())
 		}
 	}
 	values["shutdown_ns"] = int64(longest)
 	if killed != nil {
 		return fmt.Sprintf("; %s did not exit within %s of SIGTERM and got SIGKILL (grace sets that time)",
-			strings.Join(killed, ", "), fault.Short(m.grace))
+			strings.Join(killed, ", "), fault.Short(m.gracePeriod))
 	}
 	return "; the shutdown took " + fault.Short(longest)
 }
 
 // lastListeningTime returns when node i was last seen listening on its port.
-func (m *KillMeter) lastServing(i int) time.Time {
+func (m *KillMeter) lastListeningTime(i int) time.Time {
 	_, _, last := m.Of[i].State(time.Time{})
 	return last
 }
@@ -286,7 +286,7 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 		gaps, _, _ := m.Of[i].State(m.watchStart)
 		silent := liveness.Longest(gaps)
-		downtime, _ := m.downWatches[i].downtime()
+		downtime, _ := m.downtimeWatchers[i].downtime()
 		reading.Values["down_ns"] = max(AsInt(reading.Values["down_ns"]), int64(downtime))
 		reading.Values["silent_ns"] = max(AsInt(reading.Values["silent_ns"]), int64(silent))
 	}
@@ -311,7 +311,7 @@ func AsInt(v any) int64 { n, _ := v.(int64); return n }
 func (m *KillMeter) Close() error {
 	err := error(nil)
 	if m.cancel != nil {
-		err = m.unwatch()
+		err = m.stopWatching()
 	}
 	m.Stop()
 	return err

@@ -16,21 +16,21 @@ const respawnTimeout = time.Second
 
 // A namedKill is an active kill of only those processes of a node that have a given name.
 type namedKill struct {
-	b       *Bench
-	n       *cluster.Node
-	name    string
-	starts  int // how often the node had been started before the kill
-	release func()
+	bench      *Bench
+	node       *cluster.Node
+	name       string
+	startCount int // how often the node had been started before the kill
+	release    func()
 }
 
 // killNamed signals the processes whose name the fault's parameters give, and returns when they have exited.
-func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
-	n, err := f.b.Node(node)
+func (f *killProvider) killNamed(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
+	n, err := f.bench.Node(node)
 	if err != nil {
 		return nil, err
 	}
-	k := &namedKill{b: f.b, n: n, name: d.String("process"), starts: n.Lives()}
-	victims, err := openNamed(n, k.name)
+	k := &namedKill{bench: f.bench, node: n, name: d.String("process"), startCount: n.Lives()}
+	victims, err := openPidfdsByName(n, k.name)
 	defer victims.close()
 	if err = cmp.Or(ctx.Err(), err); err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (f
 	if k.release, err = n.KeepSurvivors(); err != nil {
 		return nil, err
 	}
-	if err = victims.signalAndWait(ctx, f.sig, graceOf(d)); err != nil {
+	if err = victims.signalAndWait(ctx, f.sig, gracePeriodOf(d)); err != nil {
 		err = victims.signalAndWait(context.WithoutCancel(ctx), syscall.SIGKILL, fault.ApplyWithin)
 	}
 	if err != nil {
@@ -48,7 +48,7 @@ func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (f
 }
 
 // signalAndWait sends a signal to all processes and waits for them to exit.
-func (all pidfds) signalAndWait(ctx context.Context, sig syscall.Signal, timeout time.Duration) error {
+func (all pidfdList) signalAndWait(ctx context.Context, sig syscall.Signal, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, fd := range all {
@@ -68,19 +68,19 @@ func (k *namedKill) Set(context.Context, fault.Dose) error { return nil }
 // Heal waits for the node to replace the killed processes, and restarts the node if it does not.
 func (k *namedKill) Heal(ctx context.Context) error {
 	defer k.release()
-	for deadline := time.Now().Add(respawnTimeout); k.n.Running() && time.Now().Before(deadline); {
-		if _, err := pidsByName(k.n, k.name); err == nil || k.n.Lives() != k.starts {
+	for deadline := time.Now().Add(respawnTimeout); k.node.Running() && time.Now().Before(deadline); {
+		if _, err := pidsByName(k.node, k.name); err == nil || k.node.Lives() != k.startCount {
 			return nil
 		}
 		// Do not release earlier, because the exit of the node's first process may not have been reported yet.
-		if k.n.Outlived() {
+		if k.node.Outlived() {
 			k.release()
 		}
 		if !fault.Sleep(ctx, 5*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
-	down, err := k.b.Downs.signal(ctx, k.n.Name(), syscall.SIGKILL)
+	down, err := k.bench.Downs.injectSignal(ctx, k.node.Name(), syscall.SIGKILL)
 	if err != nil {
 		return err
 	}

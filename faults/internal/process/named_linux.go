@@ -13,7 +13,7 @@ import (
 )
 
 // A processInfo is a process with its name and command line, as ps shows them.
-type program struct {
+type processInfo struct {
 	pid  int
 	comm string
 	argv []string
@@ -23,7 +23,7 @@ type program struct {
 var interpreters = []string{"sh", "bash", "dash", "python", "perl", "ruby", "node", "php", "java"}
 
 // scriptName returns the base name of the script, module or jar that an interpreter runs, or "" if there is none.
-func (p program) script() string {
+func (p processInfo) scriptName() string {
 	if !slices.Contains(interpreters, strings.TrimRight(path.Base(p.argv[0]), "0123456789.")) {
 		return ""
 	}
@@ -40,20 +40,20 @@ func (p program) script() string {
 }
 
 // matches reports whether name, the value of a fault's "process" parameter, selects p.
-func (p program) matches(name string) bool {
+func (p processInfo) matches(name string) bool {
 	line := strings.Join(p.argv, " ") + " "
 	first, rest, _ := strings.Cut(line, " ") // a process that sets its title has spaces in argv[0]
-	return name != "" && (name == p.comm || name == p.script() ||
+	return name != "" && (name == p.comm || name == p.scriptName() ||
 		strings.HasPrefix(line, name+" ") || strings.HasPrefix(path.Base(first)+" "+rest, name+" "))
 }
 
 // listProcesses lists a node's own processes, without the helper processes of faults.
-func programsOf(n *cluster.Node) (all []program) {
+func listProcesses(n *cluster.Node) (all []processInfo) {
 	pids, _ := n.Pids() // a node without a cgroup has no processes
 	for _, pid := range pids {
 		line, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 		if st, err := proc.ReadStat(pid); err == nil && !tenant.Ended(st) && tenant.InBox(n, pid) {
-			all = append(all, program{pid, st.Comm, strings.Split(strings.TrimRight(string(line), "\x00"), "\x00")})
+			all = append(all, processInfo{pid, st.Comm, strings.Split(strings.TrimRight(string(line), "\x00"), "\x00")})
 		}
 	}
 	return all
@@ -62,12 +62,12 @@ func programsOf(n *cluster.Node) (all []program) {
 // pidsByName returns the processes of a node that match name. If there is none, the error lists the names that exist.
 func pidsByName(n *cluster.Node, name string) (pids []int, err error) {
 	var others []string
-	for _, p := range programsOf(n) {
+	for _, p := range listProcesses(n) {
 		if p.matches(name) {
 			pids = append(pids, p.pid)
 		}
 		others = append(others, p.comm)
-		if script := p.script(); script != "" {
+		if script := p.scriptName(); script != "" {
 			others = append(others, script)
 		}
 	}
@@ -83,10 +83,10 @@ func pidsByName(n *cluster.Node, name string) (pids []int, err error) {
 }
 
 // A pidfdList holds handles of processes. Unlike a pid, a pidfd cannot come to refer to another process.
-type pidfds []*proc.Pidfd
+type pidfdList []*proc.Pidfd
 
 // openPidfdsByName is like [pidsByName], but returns pidfds, which the caller must close.
-func openNamed(n *cluster.Node, name string) (all pidfds, err error) {
+func openPidfdsByName(n *cluster.Node, name string) (all pidfdList, err error) {
 	pids, err := pidsByName(n, name)
 	for _, pid := range pids {
 		if fd, err := proc.Open(pid); err == nil { // an error means that the process has exited
@@ -96,7 +96,7 @@ func openNamed(n *cluster.Node, name string) (all pidfds, err error) {
 	return all, err
 }
 
-func (all pidfds) alive() (pids []int) {
+func (all pidfdList) alivePids() (pids []int) {
 	for _, fd := range all {
 		if !fd.Ended() {
 			pids = append(pids, fd.PID())
@@ -105,7 +105,7 @@ func (all pidfds) alive() (pids []int) {
 	return pids
 }
 
-func (all pidfds) close() {
+func (all pidfdList) close() {
 	for _, fd := range all {
 		fd.Close()
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestProgramMatchesProcessName(t *testing.T) {
+func TestProcessIsSelectedByNameCommandLineOrScript(t *testing.T) {
 	for _, tt := range []struct {
 		comm, argv, name string
 		want             bool
@@ -22,7 +22,7 @@ func TestProgramMatchesProcessName(t *testing.T) {
 		{"redis-server", "/usr/bin/redis-server *:26379 [sentinel]", "redis-server *:26379", true},
 		{"sleep", "", "", false},
 	} {
-		if got := (program{comm: tt.comm, argv: strings.Split(tt.argv, "|")}).matches(tt.name); got != tt.want {
+		if got := (processInfo{comm: tt.comm, argv: strings.Split(tt.argv, "|")}).matches(tt.name); got != tt.want {
 			t.Errorf("%q is %q: %v, want %v", tt.argv, tt.name, got, tt.want)
 		}
 	}

@@ -13,45 +13,45 @@ import (
 
 // A namedKillMeter verifies that the processes selected by name have exited, and counts the other processes that
 // survived.
-type namedMeter struct {
-	b     *Bench
+type namedKillMeter struct {
+	bench *Bench
 	nodes []*cluster.Node
 	name  string
 
 	// These slices have one entry for each node, recorded just before the fault.
-	victims   []pidfds
-	otherPids [][]int
-	starts    []int
+	victims     []pidfdList
+	otherPids   [][]int
+	startCounts []int
 
 	survivors int // the highest number of surviving processes in any reading
 }
 
 // withNamedKillMeter wraps a meter constructor. The result returns a namedKillMeter if the fault selects processes by
 // name, and calls nodeMeter otherwise.
-func withNamedMeter(nodeMeter func(*Bench, fault.Site, fault.Dose) (fault.Meter, error),
+func withNamedKillMeter(nodeMeter func(*Bench, fault.Site, fault.Dose) (fault.Meter, error),
 ) func(*Bench, fault.Site, fault.Dose) (fault.Meter, error) {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		if !d.Has("process") {
 			return nodeMeter(b, site, d)
 		}
 		nodes, err := b.Nodes(site.Nodes)
-		return &namedMeter{b: b, nodes: nodes, name: d.String("process")}, err
+		return &namedKillMeter{bench: b, nodes: nodes, name: d.String("process")}, err
 	}
 }
 
-func (m *namedMeter) Baseline(context.Context) (fault.Reading, error) {
+func (m *namedKillMeter) Baseline(context.Context) (fault.Reading, error) {
 	m.Fires()
 	return fault.Reading{Values: map[string]any{"n": len(slices.Concat(m.victims...))}}, nil
 }
 
 // Fires is called just before the fault is injected. It switches the meter to the nodes' current processes.
-func (m *namedMeter) Fires() {
+func (m *namedKillMeter) Fires() {
 	m.Close()
-	m.starts = admin.LivesOf(m.nodes)
+	m.startCounts = admin.LivesOf(m.nodes)
 	for _, n := range m.nodes {
-		victims, _ := openNamed(n, m.name) // if no process matches, Measure reports it
+		victims, _ := openPidfdsByName(n, m.name) // if no process matches, Measure reports it
 		var others []int
-		for _, p := range programsOf(n) {
+		for _, p := range listProcesses(n) {
 			if !p.matches(m.name) {
 				others = append(others, p.pid)
 			}
@@ -62,9 +62,9 @@ func (m *namedMeter) Fires() {
 }
 
 // countSurvivors counts the processes that were not selected and are still running.
-func (m *namedMeter) countSurvivors() (count int) {
+func (m *namedKillMeter) countSurvivors() (count int) {
 	for i, n := range m.nodes {
-		for _, p := range programsOf(n) {
+		for _, p := range listProcesses(n) {
 			if slices.Contains(m.otherPids[i], p.pid) {
 				count++
 			}
@@ -73,7 +73,7 @@ func (m *namedMeter) countSurvivors() (count int) {
 	return count
 }
 
-func (m *namedMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *namedKillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.survivors = max(m.survivors, m.countSurvivors())
 	<-ctx.Done()
 	var bad []string
@@ -81,7 +81,7 @@ func (m *namedMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		if len(m.victims[i]) == 0 {
 			bad = append(bad, fmt.Sprintf("%s had no process %q", n.Name(), m.name))
 		}
-		for _, pid := range m.victims[i].alive() {
+		for _, pid := range m.victims[i].alivePids() {
 			bad = append(bad, fmt.Sprintf("%s: process %d is still alive", n.Name(), pid))
 		}
 	}
@@ -94,13 +94,13 @@ func (m *namedMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		m.survivors, len(slices.Concat(m.otherPids...)))
 }
 
-func (m *namedMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *namedKillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	survivors := m.countSurvivors()
 	values := map[string]any{"survivors_n": survivors}
-	statuses := m.b.Statuses(ctx)
+	statuses := m.bench.Statuses(ctx)
 	how := "the node replaced the process itself"
 	for i, n := range m.nodes {
-		if n.Lives() != m.starts[i] {
+		if n.Lives() != m.startCounts[i] {
 			how = "the node's command was started again"
 		} else if _, err := pidsByName(n, m.name); err != nil {
 			return fault.No(values, "%s has no process %q", n.Name(), m.name)
@@ -112,7 +112,7 @@ func (m *namedMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return fault.Yes(values, "%s; %s ran throughout", how, fault.Plural(survivors, "other process"))
 }
 
-func (m *namedMeter) Close() error {
+func (m *namedKillMeter) Close() error {
 	slices.Concat(m.victims...).close()
 	m.victims = nil
 	m.otherPids = nil

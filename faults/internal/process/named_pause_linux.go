@@ -38,7 +38,7 @@ func (b *Bench) stopNamed(ctx context.Context, n *cluster.Node, names []string) 
 	for known := -1; known < len(stopped); { // repeat, to catch processes that were forked meanwhile
 		known = len(stopped)
 		released = nil
-		for _, p := range programsOf(n) {
+		for _, p := range listProcesses(n) {
 			switch {
 			case slices.Contains(stopped, p.pid):
 			case slices.ContainsFunc(names, p.matches):

@@ -24,25 +24,25 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// pauseProviders are the providers of process.pause, in order of preference.
-var pauseProviders = []string{"freezer2", "sigstop", "freezer1"}
+// pauseProviderNames are the providers of process.pause, in order of preference.
+var pauseProviderNames = []string{"freezer2", "sigstop", "freezer1"}
 
 // A pauseProvider freezes all processes of a node.
-type pauseFault struct {
-	b        *Bench
-	provider string
+type pauseProvider struct {
+	bench *Bench
+	name  string
 }
 
 // NewPause returns the constructor of a process.pause provider: "freezer2", "sigstop" or "freezer1".
 func NewPause(provider string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &pauseFault{b, provider} }
+	return func(b *Bench) fault.Provider { return &pauseProvider{b, provider} }
 }
 
-func (f *pauseFault) Probe(ctx context.Context) error {
-	if f.provider == "sigstop" {
-		return probeStop(ctx)
+func (f *pauseProvider) Probe(ctx context.Context) error {
+	if f.name == "sigstop" {
+		return probeSIGSTOP(ctx)
 	}
-	if f.provider == "freezer2" && !liveness.SeesFreezer() {
+	if f.name == "freezer2" && !liveness.SeesFreezer() {
 		return &fault.Unsupported{
 			What: "process.pause by freezer2", Cure: "provider: sigstop",
 			Why: "the kernel does not report where a thread sleeps (/proc/PID/wchan), which verifies the freeze",
@@ -52,8 +52,8 @@ func (f *pauseFault) Probe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return tenant.WithProbeGroup(f.b.Bench, h, func(g *cgroup.Group) error {
-		fr, err := g.Freezer(freezerVersion(f.provider))
+	return tenant.WithProbeGroup(f.bench.Bench, h, func(g *cgroup.Group) error {
+		fr, err := g.Freezer(freezerVersion(f.name))
 		if err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func freezerVersion(provider string) int {
 
 // probeSIGSTOP checks that SIGSTOP works by stopping a child process. It fails only in a sandbox that filters system
 // calls.
-func probeStop(ctx context.Context) error {
+func probeSIGSTOP(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", "_spin", "-wait")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	in, err := cmd.StdinPipe() // the child idles until its stdin is closed
@@ -95,20 +95,20 @@ func probeStop(ctx context.Context) error {
 
 // Inject freezes the nodes at once and thaws them after the time in the parameter "length". If the parameter "every" is
 // set, a new pause starts at that interval.
-func (f *pauseFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (f *pauseProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if d.Has("process") {
-		return f.b.pauseNamed(ctx, site, d)
+		return f.bench.pauseNamed(ctx, site, d)
 	}
-	l := f.b.Frozen[f.provider]
+	l := f.bench.Frozen[f.name]
 	hold := l.Post(site.Nodes, func(fault.Dose) (bool, error) { return true, nil })
-	return StartPulses(ctx, d, nil, f.b.PauseLengths(site.Nodes), hold.Heal, hold.Pulse)
+	return StartPulses(ctx, d, nil, f.bench.PauseLengths(site.Nodes), hold.Heal, hold.Pulse)
 }
 
 // firstPauseProvider returns the first provider of process.pause that this host supports.
-func (b *Bench) firstPauseProvider(ctx context.Context) (*pauseFault, error) {
+func (b *Bench) firstPauseProvider(ctx context.Context) (*pauseProvider, error) {
 	var errs []error
-	for _, provider := range pauseProviders {
-		f := &pauseFault{b, provider}
+	for _, provider := range pauseProviderNames {
+		f := &pauseProvider{b, provider}
 		err := f.Probe(ctx)
 		if err == nil {
 			return f, nil
@@ -120,7 +120,7 @@ func (b *Bench) firstPauseProvider(ctx context.Context) (*pauseFault, error) {
 
 // Paused reports whether a fault has frozen a node.
 func (b *Bench) Paused(node string) bool {
-	return slices.ContainsFunc(pauseProviders, func(how string) bool { return b.Frozen[how].Asked(node) })
+	return slices.ContainsFunc(pauseProviderNames, func(how string) bool { return b.Frozen[how].Asked(node) })
 }
 
 // setFrozen freezes or thaws a node, and returns when all its processes are stopped or running. A node that is down has
@@ -130,7 +130,7 @@ func (b *Bench) setFrozen(ctx context.Context, provider, node string, frozen boo
 	if err != nil {
 		return err
 	}
-	stuck := stuckTasks{
+	stuck := stuckThreadScanner{
 		bySIGSTOP: provider == "sigstop",
 		lastScan:  time.Now().Add(firstStuckScanDelay - stuckScanInterval),
 	}
@@ -139,7 +139,7 @@ func (b *Bench) setFrozen(ctx context.Context, provider, node string, frozen boo
 		return stuck.onlyStuckRemain(n)
 	}
 	if provider == "sigstop" {
-		err := stopAll(ctx, n, frozen, stoppedEnough)
+		err := setNodeStopped(ctx, n, frozen, stoppedEnough)
 		if frozen {
 			b.stuckThreads.Store(node, stuck.String())
 		}
@@ -160,7 +160,7 @@ func (b *Bench) setFrozen(ctx context.Context, provider, node string, frozen boo
 }
 
 // setNodeStopped calls setStopped for a node's processes, including those that are forked before their parent stops.
-func stopAll(ctx context.Context, n *cluster.Node, stopped bool, stoppedEnough func() bool) error {
+func setNodeStopped(ctx context.Context, n *cluster.Node, stopped bool, stoppedEnough func() bool) error {
 	var done []int
 	for {
 		pids, err := n.Pids()
@@ -222,10 +222,10 @@ func setStopped(ctx context.Context, pids []int, stopped bool, stoppedEnough fun
 type Pulses struct {
 	cancel context.CancelFunc
 	// called by Heal to end a pause that is still in effect after an error; may be nil
-	end   func(context.Context) error
-	done  chan struct{}          // closed when the last pause is over
-	ended time.Time              // when the last pause ended; valid once done is closed
-	May   func(fault.Dose) error // validates new parameters; if nil, all parameters are accepted
+	endPause func(context.Context) error
+	done     chan struct{}          // closed when the last pause is over
+	endedAt  time.Time              // when the last pause ended; valid once done is closed
+	May      func(fault.Dose) error // validates new parameters; if nil, all parameters are accepted
 
 	mu   sync.Mutex
 	Dose fault.Dose
@@ -238,12 +238,12 @@ type Pulses struct {
 func StartPulses(
 	ctx context.Context, d fault.Dose, validate func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error,
 ) (fault.Injection, error) {
-	p := &Pulses{end: end, done: make(chan struct{}), May: validate}
+	p := &Pulses{endPause: end, done: make(chan struct{}), May: validate}
 	if err := p.Set(ctx, d); err != nil {
 		return nil, err
 	}
 	// The pauses outlive Inject's context. The caller ends them with Heal.
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	loopCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	p.cancel = cancel
 	first := make(chan error, 1)
 	report := func(err error) {
@@ -260,9 +260,9 @@ func StartPulses(
 			d := p.Dose.Clone()
 			p.mu.Unlock()
 			d["length_ns"] = int64(lengths(d))
-			report(pulse(own, d, func() { report(nil) }))
-			p.ended = time.Now()
-			if every := d.Duration("every"); every <= 0 || !fault.Sleep(own, time.Until(start.Add(every))) {
+			report(pulse(loopCtx, d, func() { report(nil) }))
+			p.endedAt = time.Now()
+			if every := d.Duration("every"); every <= 0 || !fault.Sleep(loopCtx, time.Until(start.Add(every))) {
 				return
 			}
 		}
@@ -277,7 +277,7 @@ func StartPulses(
 		return nil, fault.Abort(ctx, err, p)
 	}
 	if d.Duration("every") <= 0 {
-		return singlePulse{p}, nil
+		return singlePause{p}, nil
 	}
 	return p, nil
 }
@@ -306,19 +306,19 @@ func (p *Pulses) Heal(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("wait for the end of a pause: %w", ctx.Err())
 	}
-	if p.end == nil {
+	if p.endPause == nil {
 		return nil
 	}
-	return p.end(ctx)
+	return p.endPause(ctx)
 }
 
 // A singlePause is a fault with only one pause, so it ends by itself.
-type singlePulse struct{ *Pulses }
+type singlePause struct{ *Pulses }
 
-func (p singlePulse) Done() <-chan struct{} { return p.done }
+func (p singlePause) Done() <-chan struct{} { return p.done }
 
 // EndedAt returns when the pause ended.
-func (p singlePulse) EndedAt() time.Time { return p.ended }
+func (p singlePause) EndedAt() time.Time { return p.endedAt }
 
 // PauseLengths returns a generator of pause lengths. It depends only on the seed and the nodes, so that the meter can
 // reproduce the lengths.

@@ -30,7 +30,7 @@ const (
 // scheduler, so it is measured by 200 to 1000 pings per second. If the target reports its Go runtime's GC statistics, a
 // GC pause must appear in them, and a freeze must not.
 type pauseMeter struct {
-	b         *Bench
+	bench     *Bench
 	nodes     []string
 	realGC    bool // true if the pauses are real GC pauses, which the runtime must report
 	isGCPause bool // true if the fault is gc.pause, which may be emulated
@@ -41,20 +41,20 @@ type pauseMeter struct {
 	requestedLengths []time.Duration
 
 	liveness.Monitors
-	baselineGC []admin.GCStats // the GC statistics of each node at the baseline; zero if the node reports none
-	start      time.Time       // when the baseline ended
+	baselineGC  []admin.GCStats // the GC statistics of each node at the baseline; zero if the node reports none
+	baselineEnd time.Time       // when the baseline ended
 
 	watchPeriod fault.WatchPeriod // tracks since when Undone has been called regularly
 }
 
-func meterPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newProcessPauseMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return NewPauseMeter(b, site, d, false)
 }
 
 // NewPauseMeter returns the meter of process.pause or, if gc is true, the meter of gc.pause.
 func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Meter, error) {
 	m := &pauseMeter{
-		b: b, nodes: site.Nodes, isGCPause: gc, length: d.Duration("length"),
+		bench: b, nodes: site.Nodes, isGCPause: gc, length: d.Duration("length"),
 		interval: d.Duration("every"),
 	}
 	nodes, err := b.Nodes(site.Nodes)
@@ -78,7 +78,7 @@ func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Mete
 
 func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	interval := min(max(m.length/50, time.Millisecond), 5*time.Millisecond)
-	if err := m.Start(ctx, m.b.Bench, m.nodes, interval, max(m.length/4, 2*interval)); err != nil {
+	if err := m.Start(ctx, m.bench.Bench, m.nodes, interval, max(m.length/4, 2*interval)); err != nil {
 		return fault.Reading{}, err
 	}
 	m.baselineGC = make([]admin.GCStats, len(m.Nodes))
@@ -89,8 +89,8 @@ func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		}
 		m.baselineGC[i] = gcStats
 	}
-	m.start = time.Now()
-	_, usual, _ := m.Of[0].State(m.start)
+	m.baselineEnd = time.Now()
+	_, usual, _ := m.Of[0].State(m.baselineEnd)
 	return fault.Reading{Values: map[string]any{"gap_p50_ns": int64(usual)}}, nil
 }
 
@@ -116,7 +116,7 @@ func (m *pauseMeter) requestedQuantile(q float64, n int) time.Duration {
 func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
 	end := time.Now()
-	emulated := m.isGCPause && (!m.realGC || m.b.isEmulated(m.nodes))
+	emulated := m.isGCPause && (!m.realGC || m.bench.isEmulated(m.nodes))
 	m.realGC = m.isGCPause && !emulated
 	// A node that is paused right now cannot report its statistics, so allow a second for the reply.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
@@ -129,12 +129,12 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		gcStats, err := GCStatsOf(ctx, n)
 		end := end
 		// If the node was paused until a moment ago, extend the measurement to include that pause.
-		if _, _, last := m.Of[i].State(m.start); err == nil && last.Before(end) {
+		if _, _, last := m.Of[i].State(m.baselineEnd); err == nil && last.Before(end) {
 			end = time.Now()
 			m.Of[i].Settled(ctx, end)
 		}
-		gaps, usual, last := m.Of[i].State(m.start)
-		observed := m.pausesAmong(liveness.Lengths(gaps), usual, end.Sub(m.start))
+		gaps, usual, last := m.Of[i].State(m.baselineEnd)
+		observed := m.pausesAmong(liveness.Lengths(gaps), usual, end.Sub(m.baselineEnd))
 		all = append(all, observed...)
 		var reported []time.Duration
 		for try := 0; err == nil; try++ {
@@ -150,7 +150,7 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			nodesWithStats++
 		}
 		allReported = append(allReported, reported...)
-		why := m.judge(observed, reported, err, end.Sub(last), usual)
+		why := m.checkPauses(observed, reported, err, end.Sub(last), usual)
 		if why != "" {
 			bad = append(bad, n.Name()+": "+why)
 		}
@@ -187,7 +187,7 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			why += "; the runtime reports no such GC pause"
 		}
 		for _, n := range m.Nodes {
-			if stuck, _ := m.b.stuckThreads.Load(n.Name()); stuck != nil && stuck != "" {
+			if stuck, _ := m.bench.stuckThreads.Load(n.Name()); stuck != nil && stuck != "" {
 				why += fmt.Sprintf("; the freeze is pending for %s, which runs no user code until then", stuck)
 			}
 		}
@@ -207,7 +207,7 @@ func (m *pauseMeter) pausesAmong(gaps []time.Duration, usual, observed time.Dura
 
 // checkPauses returns why one node's pauses do not match the requested pauses, or "" if they do. observed are the
 // pauses that the meter measured, and reported are the pauses in the runtime's GC statistics.
-func (m *pauseMeter) judge(observed, reported []time.Duration, statsErr error, silent, usual time.Duration) string {
+func (m *pauseMeter) checkPauses(observed, reported []time.Duration, statsErr error, silent, usual time.Duration) string {
 	if len(observed) == 0 {
 		why := fmt.Sprintf("no %s of at least half the requested %s", m.Signal.Gap, fault.Short(m.length))
 		if silent >= m.length/2 {
@@ -215,9 +215,9 @@ func (m *pauseMeter) judge(observed, reported []time.Duration, statsErr error, s
 		}
 		return why
 	}
-	for _, q := range m.quantiles() {
+	for _, q := range m.quantilesToCompare() {
 		got, want := stats.Quantile(observed, q), m.requestedQuantile(q, len(observed))
-		early := earlyTolerance(want, usual)
+		early := shortPauseTolerance(want, usual)
 		late := fault.Tolerance(want, liveness.PauseLateShare, liveness.PauseLateLeast)
 		if m.realGC {
 			late = max(late, gcLateTolerance)
@@ -243,7 +243,7 @@ func (m *pauseMeter) judge(observed, reported []time.Duration, statsErr error, s
 		return fmt.Sprintf("pings stopped for %s, but the runtime reports no GC pause of at least half of %s",
 			fault.Short(stats.Quantile(observed, 0.5)), fault.Short(m.length))
 	}
-	for _, q := range m.quantiles() {
+	for _, q := range m.quantilesToCompare() {
 		got, want := stats.Quantile(reported, q), m.requestedQuantile(q, len(reported))
 		early := fault.Tolerance(want, gcStatsEarlyFraction, minGCStatsEarlyTolerance)
 		late := fault.Tolerance(want, liveness.PauseLateShare, liveness.PauseLateLeast)
@@ -259,7 +259,7 @@ func (m *pauseMeter) judge(observed, reported []time.Duration, statsErr error, s
 // shortPauseTolerance returns by how much a measured pause may fall short of its length. The typical gap between
 // samples is subtracted from each pause, which is too much if the pause began right after a sample. This matters only
 // on a busy host.
-func earlyTolerance(length, usual time.Duration) time.Duration {
+func shortPauseTolerance(length, usual time.Duration) time.Duration {
 	return fault.Tolerance(length, liveness.PauseEarlyShare, liveness.PauseEarlyLeast) + min(usual, length/4)
 }
 
@@ -267,7 +267,7 @@ func earlyTolerance(length, usual time.Duration) time.Duration {
 // shortens a pause, but it can add a few short gaps that were not pauses, so a few short gaps are tolerated. If the
 // runtime reports full-length pauses and the meter measured all of them, the remaining gaps are noise.
 func (m *pauseMeter) checkShortPauses(observed, reported []time.Duration, usual time.Duration) string {
-	minLength := m.length - earlyTolerance(m.length, usual)
+	minLength := m.length - shortPauseTolerance(m.length, usual)
 	countShort := func(pauses []time.Duration) (n int) {
 		for _, p := range pauses {
 			if p < minLength {
@@ -288,7 +288,7 @@ func (m *pauseMeter) checkShortPauses(observed, reported []time.Duration, usual 
 
 // quantilesToCompare returns the quantiles of the pause lengths to check: the median, and for heavy-tailed lengths also
 // the maximum.
-func (m *pauseMeter) quantiles() []float64 {
+func (m *pauseMeter) quantilesToCompare() []float64 {
 	if m.nextLength == nil {
 		return []float64{0.5}
 	}
@@ -305,7 +305,7 @@ func quantileName(q float64) string {
 func (m *pauseMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	r, a, err := m.Alive(ctx, max(m.length/4, 5*liveness.PauseEarlyLeast))
 	for _, n := range m.Nodes {
-		if pid, ok := liveness.Suspended(n); ok && a.Yes && !m.b.Paused(n.Name()) && !m.b.namedPauses.Asked(n.Name()) {
+		if pid, ok := liveness.Suspended(n); ok && a.Yes && !m.bench.Paused(n.Name()) && !m.bench.namedPauses.Asked(n.Name()) {
 			return fault.No(r.Values, "%s: process %d is still stopped", n.Name(), pid)
 		}
 	}
@@ -345,4 +345,4 @@ func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
 }
 
 // Shown returns when the meter saw the first pause begin, or false if it saw no pause.
-func (m *pauseMeter) Shown() (time.Time, bool) { return m.Silent(m.start, m.length/2) }
+func (m *pauseMeter) Shown() (time.Time, bool) { return m.Silent(m.baselineEnd, m.length/2) }

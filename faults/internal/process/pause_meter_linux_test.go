@@ -10,7 +10,7 @@ import (
 	"brownout/internal/stats"
 )
 
-func TestPauseMeterCountsNoMorePausesThanScheduled(t *testing.T) {
+func TestNoMorePausesAreCountedThanWereScheduled(t *testing.T) {
 	const s = time.Millisecond
 	gaps := []time.Duration{30 * s, 103 * s, 55 * s, 101 * s, 104 * s}
 	for _, tt := range []struct {
@@ -31,7 +31,7 @@ func TestPauseMeterCountsNoMorePausesThanScheduled(t *testing.T) {
 	}
 }
 
-func TestPauseMeterDetectsShortPausesDespiteACorrectMedian(t *testing.T) {
+func TestTooShortPausesAreDetectedDespiteACorrectMedian(t *testing.T) {
 	const s = time.Millisecond
 	whole, two := []time.Duration{300 * s, 300 * s, 300 * s}, []time.Duration{301 * s, 302 * s, 300 * s, 170 * s, 170 * s}
 	for _, tt := range []struct {
@@ -48,7 +48,7 @@ func TestPauseMeterDetectsShortPausesDespiteACorrectMedian(t *testing.T) {
 		{"two, where the runtime knows of whole ones that were not seen", two, append(whole, whole...), false},
 	} {
 		m := &pauseMeter{length: 300 * s, interval: time.Second, realGC: tt.reported != nil}
-		if why := m.judge(tt.seen, tt.reported, nil, 0, s); (why == "") != tt.ok {
+		if why := m.checkPauses(tt.seen, tt.reported, nil, 0, s); (why == "") != tt.ok {
 			t.Errorf("%s: %q", tt.name, why)
 		}
 	}
@@ -85,7 +85,7 @@ func TestParetoPauseLengthsHaveTheRequestedMedian(t *testing.T) {
 
 // A crash loop may have one crash fewer than scheduled, because that crash may be in progress. A long crash loop may
 // miss a tenth of its crashes.
-func TestMinCrashesAllowsForMissedCrashes(t *testing.T) {
+func TestRequiredCrashCountToleratesAFewMissedCrashes(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		since, every time.Duration

@@ -36,59 +36,59 @@ func (b *Bench) injectRestart(ctx context.Context, site fault.Site, d fault.Dose
 		return nil, err
 	}
 	r := &rollingRestart{
-		b: b, nodes: nodes, data: d.String("data"), downtime: d.Duration("down"),
+		bench: b, nodes: nodes, dataMode: d.String("data"), downtime: d.Duration("down"),
 		done: make(chan struct{}),
 	}
-	r.dose = d
-	if r.data == dataOlder {
-		r.copies = map[string]string{}
+	r.params = d
+	if r.dataMode == dataOlder {
+		r.snapshotDirs = map[string]string{}
 		for _, n := range nodes {
-			if r.copies[n.Name()], err = b.snapshot(ctx, n); err != nil {
-				return nil, errors.Join(fmt.Errorf("copy the data of %s: %w", n.Name(), err), r.dropCopies())
+			if r.snapshotDirs[n.Name()], err = b.snapshotData(ctx, n); err != nil {
+				return nil, errors.Join(fmt.Errorf("copy the data of %s: %w", n.Name(), err), r.removeSnapshots())
 			}
 		}
 	}
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	restartCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r.cancel = cancel
 	go func() {
 		defer close(r.done)
-		if r.data == dataOlder && !fault.Sleep(own, d.Duration("age")) {
+		if r.dataMode == dataOlder && !fault.Sleep(restartCtx, d.Duration("age")) {
 			return
 		}
 		for _, n := range nodes {
-			if own.Err() != nil {
+			if restartCtx.Err() != nil {
 				return
 			}
-			if err := r.restart(own, n); err != nil {
+			if err := r.restart(restartCtx, n); err != nil {
 				r.err = fmt.Errorf("restart %s: %w", n.Name(), err)
 				return
 			}
 		}
-		r.ended = time.Now()
+		r.endedAt = time.Now()
 	}()
 	return r, nil
 }
 
 // A rollingRestart is an active process.restart, which restarts nodes one at a time.
 type rollingRestart struct {
-	b        *Bench
-	nodes    []*cluster.Node
-	dose     fault.Dose
-	data     string
-	downtime time.Duration
-	copies   map[string]string // maps a node's name to the directory with the older copy of its data
+	bench        *Bench
+	nodes        []*cluster.Node
+	params       fault.Dose
+	dataMode     string
+	downtime     time.Duration
+	snapshotDirs map[string]string // maps a node's name to the directory with the older copy of its data
 
-	cancel context.CancelFunc
-	done   chan struct{}
-	err    error     // the error of a failed restart; valid once done is closed
-	ended  time.Time // when the last node was ready, or zero; valid once done is closed
+	cancel  context.CancelFunc
+	done    chan struct{}
+	err     error     // the error of a failed restart; valid once done is closed
+	endedAt time.Time // when the last node was ready, or zero; valid once done is closed
 }
 
 // restart kills one node, changes its data as requested, starts it and waits until it is ready. It starts the node even
 // if ctx ends meanwhile.
 func (r *rollingRestart) restart(ctx context.Context, n *cluster.Node) (err error) {
 	uncancelled := context.WithoutCancel(ctx)
-	dead, err := r.b.Downs.signal(uncancelled, n.Name(), syscall.SIGKILL)
+	dead, err := r.bench.Downs.injectSignal(uncancelled, n.Name(), syscall.SIGKILL)
 	if err != nil {
 		return err
 	}
@@ -97,23 +97,23 @@ func (r *rollingRestart) restart(ctx context.Context, n *cluster.Node) (err erro
 		startCtx, cancel := context.WithTimeout(uncancelled, fault.HealTimeout(ctx))
 		defer cancel()
 		if err = errors.Join(err, dead.Heal(startCtx)); err == nil {
-			err = r.b.WaitBack(startCtx, n)
+			err = r.bench.WaitBack(startCtx, n)
 		}
 	}()
-	if err := r.b.Readdress(ctx, n.Name(), r.dose); err != nil {
+	if err := r.bench.Readdress(ctx, n.Name(), r.params); err != nil {
 		return err
 	}
-	switch r.data {
+	switch r.dataMode {
 	case dataLost:
 		if err := emptyDir(n.Data()); err != nil {
 			return fmt.Errorf("remove its data: %w", err)
 		}
 	case dataOlder:
-		if err := copyTree(r.copies[n.Name()], n.Data()); err != nil {
+		if err := copyTree(r.snapshotDirs[n.Name()], n.Data()); err != nil {
 			return fmt.Errorf("restore the older data: %w", err)
 		}
 	}
-	if r.data == dataLost || r.data == dataOlder { // a later power loss must not undo the change
+	if r.dataMode == dataLost || r.dataMode == dataOlder { // a later power loss must not undo the change
 		if err := n.SyncDisk(uncancelled); err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ func (r *rollingRestart) restart(ctx context.Context, n *cluster.Node) (err erro
 func (r *rollingRestart) Done() <-chan struct{} { return r.done }
 
 // EndedAt returns when the last node was ready again.
-func (r *rollingRestart) EndedAt() time.Time { return r.ended }
+func (r *rollingRestart) EndedAt() time.Time { return r.endedAt }
 
 // Set does nothing, because a restart cannot be changed once it has begun.
 func (r *rollingRestart) Set(context.Context, fault.Dose) error { return nil }
@@ -134,22 +134,22 @@ func (r *rollingRestart) Set(context.Context, fault.Dose) error { return nil }
 func (r *rollingRestart) Heal(ctx context.Context) error {
 	r.cancel()
 	<-r.done // The wait is bounded, because restart has its own timeouts. Its error names the node that is not ready.
-	errs := []error{r.err, r.dropCopies()}
+	errs := []error{r.err, r.removeSnapshots()}
 	r.err = nil // report the error only once
 	for _, n := range r.nodes {
 		// skip the wait if no time is left, because a healthy node would then seem not ready
 		if ctx.Err() == nil || errs[0] == nil {
-			errs = append(errs, r.b.WaitBack(ctx, n))
+			errs = append(errs, r.bench.WaitBack(ctx, n))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (r *rollingRestart) dropCopies() error {
+func (r *rollingRestart) removeSnapshots() error {
 	var errs []error
-	for name, dir := range r.copies {
+	for name, dir := range r.snapshotDirs {
 		errs = append(errs, os.RemoveAll(dir))
-		delete(r.copies, name)
+		delete(r.snapshotDirs, name)
 	}
 	return errors.Join(errs...)
 }
@@ -157,7 +157,7 @@ func (r *rollingRestart) dropCopies() error {
 // snapshotData copies a node's data while the node is frozen, and returns the directory of the copy. Like a disk
 // snapshot, the copy is from one instant, but it includes data that the kernel has not written yet. It reads the
 // directory that backs the node's disk, where the node's writes appear at once.
-func (b *Bench) snapshot(ctx context.Context, n *cluster.Node) (dir string, err error) {
+func (b *Bench) snapshotData(ctx context.Context, n *cluster.Node) (dir string, err error) {
 	if dir, err = os.MkdirTemp(n.Dir(), "older-"); err != nil {
 		return "", err
 	}
@@ -169,7 +169,7 @@ func (b *Bench) snapshot(ctx context.Context, n *cluster.Node) (dir string, err 
 	data := filepath.Join(n.Dir(), "data")
 	_ = copyTree(data, dir) // copy most data while the node runs, so that it is frozen only for the rest
 	if f, probeErr := b.firstPauseProvider(ctx); probeErr == nil {
-		hold, err := b.Frozen[f.provider].Inject(ctx, []string{n.Name()}, nil,
+		hold, err := b.Frozen[f.name].Inject(ctx, []string{n.Name()}, nil,
 			func(fault.Dose) (bool, error) { return true, nil })
 		if err != nil {
 			return "", err
@@ -245,7 +245,7 @@ func copyEntry(from, to string) error {
 	case info.Mode().IsRegular():
 		err = copyFile(from, to, info)
 	case info.Mode().Type() == fs.ModeSymlink:
-		if err := copyLink(from, to); err != nil {
+		if err := copySymlink(from, to); err != nil {
 			return err
 		}
 		return os.Lchown(to, int(st.Uid), int(st.Gid))
@@ -261,7 +261,7 @@ func copyEntry(from, to string) error {
 	return os.Chmod(to, info.Mode()&(fs.ModePerm|fs.ModeSticky|fs.ModeSetgid)) // the umask may have cleared bits
 }
 
-func copyLink(from, to string) error {
+func copySymlink(from, to string) error {
 	target, err := os.Readlink(from)
 	if err != nil {
 		return err
@@ -299,7 +299,7 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 				end = e
 			}
 		}
-		if err := copyHole(out, at, begin); err != nil {
+		if err := punchHole(out, at, begin); err != nil {
 			return err
 		}
 		if err := copyData(in, out, begin, end); err != nil {
@@ -311,7 +311,7 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 }
 
 // punchHole turns a range of a file into a hole, or fills it with zeros if the file system cannot punch holes.
-func copyHole(to *os.File, at, end int64) error {
+func punchHole(to *os.File, at, end int64) error {
 	if at == end {
 		return nil
 	}
@@ -332,15 +332,15 @@ type zeroReader struct{}
 func (zeroReader) ReadAt(b []byte, _ int64) (int, error) { clear(b); return len(b), nil }
 
 // copyChunkSize is the number of bytes that copyData reads at a time.
-const copyStep = 64 << 10
+const copyChunkSize = 64 << 10
 
 // copyData copies a range of one file to another, and writes only the chunks that differ. Zeros therefore remain holes
 // in a new file, which saves space for a preallocated log that consists mostly of written zeros.
 func copyData(from io.ReaderAt, to *os.File, at, end int64) error {
-	buf := make([]byte, copyStep)
-	old := make([]byte, copyStep)
+	buf := make([]byte, copyChunkSize)
+	old := make([]byte, copyChunkSize)
 	for at < end {
-		n, err := from.ReadAt(buf[:min(copyStep, end-at)], at)
+		n, err := from.ReadAt(buf[:min(copyChunkSize, end-at)], at)
 		if n > 0 {
 			if _, err := to.ReadAt(old[:n], at); err != nil {
 				return err
@@ -371,21 +371,21 @@ func (b *Bench) injectCrashloop(ctx context.Context, site fault.Site, d fault.Do
 	if d.Duration("every") <= 0 {
 		return nil, errors.New("process.crashloop: every must be above 0")
 	}
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	l := &crashloop{b: b, nodes: nodes, interval: d.Duration("every"), cancel: cancel}
+	loopCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	l := &crashLoop{bench: b, nodes: nodes, interval: d.Duration("every"), cancel: cancel}
 	// The first crash is part of the injection.
 	if err := runConcurrently(len(nodes), func(i int) error { return l.crash(ctx, nodes[i]) }); err != nil {
 		return nil, fault.Abort(ctx, err, l)
 	}
 	for _, n := range nodes {
-		l.wg.Go(func() { l.run(own, n) })
+		l.wg.Go(func() { l.run(loopCtx, n) })
 	}
 	return l, nil
 }
 
-// A crashloop is an active process.crashloop.
-type crashloop struct {
-	b      *Bench
+// A crashLoop is an active process.crashloop.
+type crashLoop struct {
+	bench  *Bench
 	nodes  []*cluster.Node
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -396,8 +396,8 @@ type crashloop struct {
 }
 
 // crash kills a node and starts it again.
-func (l *crashloop) crash(ctx context.Context, n *cluster.Node) error {
-	dead, err := l.b.Downs.signal(ctx, n.Name(), syscall.SIGKILL)
+func (l *crashLoop) crash(ctx context.Context, n *cluster.Node) error {
+	dead, err := l.bench.Downs.injectSignal(ctx, n.Name(), syscall.SIGKILL)
 	if err != nil {
 		return err
 	}
@@ -407,7 +407,7 @@ func (l *crashloop) crash(ctx context.Context, n *cluster.Node) error {
 }
 
 // run crashes a node at the loop's interval until ctx ends.
-func (l *crashloop) run(ctx context.Context, n *cluster.Node) {
+func (l *crashLoop) run(ctx context.Context, n *cluster.Node) {
 	for last := time.Now(); ; {
 		l.mu.Lock()
 		every := l.interval
@@ -429,7 +429,7 @@ func (l *crashloop) run(ctx context.Context, n *cluster.Node) {
 	}
 }
 
-func (l *crashloop) Set(_ context.Context, d fault.Dose) error {
+func (l *crashLoop) Set(_ context.Context, d fault.Dose) error {
 	if d.Duration("every") <= 0 {
 		return errors.New("process.crashloop: every must be above 0")
 	}
@@ -440,7 +440,7 @@ func (l *crashloop) Set(_ context.Context, d fault.Dose) error {
 }
 
 // Heal ends the loop and waits until every node is ready.
-func (l *crashloop) Heal(ctx context.Context) error {
+func (l *crashLoop) Heal(ctx context.Context) error {
 	l.cancel()
 	l.wg.Wait()
 	l.mu.Lock()
@@ -449,11 +449,11 @@ func (l *crashloop) Heal(ctx context.Context) error {
 	l.mu.Unlock()
 	for _, n := range l.nodes {
 		// The node is already running, unless a crash was interrupted.
-		if err := l.b.startAgain(ctx, n.Name()); err != nil {
+		if err := l.bench.startAgain(ctx, n.Name()); err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		errs = append(errs, l.b.WaitBack(ctx, n))
+		errs = append(errs, l.bench.WaitBack(ctx, n))
 	}
 	return errors.Join(errs...)
 }

@@ -14,7 +14,7 @@ import (
 
 // The slowfs file system keeps the files that it needs to simulate a power loss in a trash directory next to the node's
 // files. That directory is not part of the node's data, and must not be copied with it.
-func TestCopyTreeSkipsTheSlowfsTrash(t *testing.T) {
+func TestCopyTreeSkipsTheFaultFileSystemsTrashDirectory(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	for _, name := range []string{faultfs.Trash + "/1", "wal/log", "meta"} {
 		path := filepath.Join(from, name)
@@ -47,8 +47,8 @@ func TestCopyTreeSkipsTheSlowfsTrash(t *testing.T) {
 // The copy has the same contents as its source, but stores runs of zeros as holes.
 func TestCopyTreeStoresZerosAsHoles(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
-	log := make([]byte, 40*copyStep+100) // explicitly written zeros, not a hole
-	copy(log[3*copyStep-2:], "entry")    // spans two chunks of copyChunkSize bytes
+	log := make([]byte, 40*copyChunkSize+100) // explicitly written zeros, not a hole
+	copy(log[3*copyChunkSize-2:], "entry")    // spans two chunks of copyChunkSize bytes
 	copy(log[len(log)-3:], "end")
 	if err := os.WriteFile(filepath.Join(from, "log"), log, 0o600); err != nil {
 		t.Fatal(err)
@@ -62,8 +62,8 @@ func TestCopyTreeStoresZerosAsHoles(t *testing.T) {
 		t.Fatalf("%d bytes (%v) are not the %d that were copied", len(got), err, len(log))
 	}
 	var st unix.Stat_t
-	if err := unix.Stat(at, &st); err != nil || st.Blocks*512 > 4*copyStep {
-		t.Errorf("the copy takes %d bytes (%v), want some %d", st.Blocks*512, err, 3*copyStep)
+	if err := unix.Stat(at, &st); err != nil || st.Blocks*512 > 4*copyChunkSize {
+		t.Errorf("the copy takes %d bytes (%v), want some %d", st.Blocks*512, err, 3*copyChunkSize)
 	}
 }
 
@@ -97,18 +97,18 @@ func TestCopyTreeUpdatesAnExistingCopy(t *testing.T) {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	write("log", 10*copyStep, 3*copyStep-2, "entry")
+	write("log", 10*copyChunkSize, 3*copyChunkSize-2, "entry")
 	write("shrinks", 5000, 0, "long")
-	write("hole", 9*copyStep, 4*copyStep, "data")
+	write("hole", 9*copyChunkSize, 4*copyChunkSize, "data")
 	write("goes", 1, 0, "x")
 	write("file-then-dir", 1, 0, "x")
 	write("dir-then-file/a", 1, 0, "x")
 	copyAndCompare()
 
-	write("log", 20*copyStep, 15*copyStep, "another")
+	write("log", 20*copyChunkSize, 15*copyChunkSize, "another")
 	write("shrinks", 7, 2, "ort")
 	write("hole", 0, 0, "")
-	write("hole", 9*copyStep, 8*copyStep, "data")
+	write("hole", 9*copyChunkSize, 8*copyChunkSize, "data")
 	for _, name := range []string{"goes", "file-then-dir", "dir-then-file"} {
 		if err := os.RemoveAll(filepath.Join(from, name)); err != nil {
 			t.Fatal(err)

@@ -28,16 +28,16 @@ const (
 // A restartMeter is a [KillMeter] that also checks which data the nodes were restarted with.
 type restartMeter struct {
 	*KillMeter
-	data   string
-	marked bool
+	dataMode          string
+	wroteSecondMarker bool
 }
 
-func meterRestart(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newRestartMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := MeterKill(b, site, fault.Dose{"restart_ns": d.Float("down_ns")})
 	if err != nil {
 		return nil, err
 	}
-	return &restartMeter{KillMeter: m.(*KillMeter), data: d.String("data")}, nil
+	return &restartMeter{KillMeter: m.(*KillMeter), dataMode: d.String("data")}, nil
 }
 
 func (m *restartMeter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -58,8 +58,8 @@ func (m *restartMeter) writeMarker(name string) error {
 }
 
 func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	if !m.marked && m.data == dataOlder { // the copy of the data has already been taken, so the copy lacks this marker
-		m.marked = true
+	if !m.wroteSecondMarker && m.dataMode == dataOlder { // the copy of the data has already been taken, so the copy lacks this marker
+		m.wroteSecondMarker = true
 		if err := m.writeMarker(markerAfterCopy); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -68,19 +68,19 @@ func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	if err != nil || !a.Yes {
 		return r, a, err
 	}
-	why, err := m.wrongData()
+	why, err := m.describeWrongData()
 	if err != nil {
 		return r, fault.Answer{}, err
 	}
 	if why != "" {
 		return r, fault.Answer{Why: why}, nil
 	}
-	a.Why += "; data: " + m.data
+	a.Why += "; data: " + m.dataMode
 	return r, a, nil
 }
 
 // describeWrongData describes the nodes whose data is not as requested, or returns "".
-func (m *restartMeter) wrongData() (string, error) {
+func (m *restartMeter) describeWrongData() (string, error) {
 	var bad []string
 	for _, n := range m.Nodes {
 		exists := map[string]bool{}
@@ -92,10 +92,10 @@ func (m *restartMeter) wrongData() (string, error) {
 			exists[name] = err == nil
 		}
 		switch {
-		case exists[markerBeforeFault] != (m.data != dataLost):
+		case exists[markerBeforeFault] != (m.dataMode != dataLost):
 			bad = append(bad, fmt.Sprintf("%s: data from before the restart present: %t (requested data: %s)", n.Name(),
-				exists[markerBeforeFault], m.data))
-		case m.data == dataOlder && exists[markerAfterCopy]:
+				exists[markerBeforeFault], m.dataMode))
+		case m.dataMode == dataOlder && exists[markerAfterCopy]:
 			bad = append(bad, n.Name()+": data written after the copy is still present")
 		}
 	}
@@ -115,10 +115,10 @@ func (m *restartMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 
 // A crashLoopMeter verifies process.crashloop by counting how often each node's main process exited. It ignores child
 // processes, because they also exit without a crash, and many of them exit in one crash.
-type crashMeter struct {
-	b        *Bench
-	names    []string
-	interval time.Duration
+type crashLoopMeter struct {
+	bench     *Bench
+	nodeNames []string
+	interval  time.Duration
 
 	liveness.Monitors
 	cancel context.CancelFunc
@@ -131,10 +131,10 @@ type crashMeter struct {
 
 // A crashRecord counts the exits of one node's main process.
 type crashRecord struct {
-	node   *cluster.Node
-	main   *proc.Pidfd // the node's main process at the latest poll; nil if it had none
-	starts int         // how often the node had been started when main was last opened
-	exits  int
+	node        *cluster.Node
+	mainProcess *proc.Pidfd // the node's main process at the latest poll; nil if it had none
+	startCount  int         // how often the node had been started when main was last opened
+	exits       int
 
 	firstExit, lastExit time.Time // when the first and the latest exit were seen
 
@@ -142,16 +142,16 @@ type crashRecord struct {
 	timeWithoutProcess time.Duration // total time without a process since the first exit; another fault may keep the node down
 }
 
-func meterCrashloop(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m := &crashMeter{b: b, names: site.Nodes, interval: d.Duration("every")}
+func newCrashLoopMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	m := &crashLoopMeter{bench: b, nodeNames: site.Nodes, interval: d.Duration("every")}
 	m.Signal = liveness.Port
 	return m, nil
 }
 
 const crashPollInterval = 5 * time.Millisecond
 
-func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	if err := m.Start(ctx, m.b.Bench, m.names, liveness.Interval, 10*liveness.Interval); err != nil {
+func (m *crashLoopMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.Interval, 10*liveness.Interval); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
@@ -159,7 +159,7 @@ func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	}
 	m.poll()
 	for _, c := range m.crashes {
-		if c.main == nil {
+		if c.mainProcess == nil {
 			return fault.Reading{}, fmt.Errorf("%s has no process", c.node.Name())
 		}
 	}
@@ -175,29 +175,29 @@ func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 }
 
 // poll counts main processes that have exited, opens their replacements, and returns the total number of exits so far.
-func (m *crashMeter) poll() (ended int) {
+func (m *crashLoopMeter) poll() (ended int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.crashes {
 		now := time.Now()
-		if c.main == nil && !c.firstExit.IsZero() {
+		if c.mainProcess == nil && !c.firstExit.IsZero() {
 			c.timeWithoutProcess += now.Sub(c.lastPoll)
 		}
 		c.lastPoll = now
-		if c.main != nil && c.main.Ended() {
+		if c.mainProcess != nil && c.mainProcess.Ended() {
 			c.exits++
 			c.lastExit = time.Now()
 			if c.firstExit.IsZero() {
 				c.firstExit = c.lastExit
 			}
-			c.main.Close()
-			c.main = nil
+			c.mainProcess.Close()
+			c.mainProcess = nil
 		}
 		ended += c.exits
-		if life := c.node.Lives(); c.main == nil && life != c.starts {
-			c.main = openMainProcess(c.node)
-			if c.main != nil {
-				c.starts = life
+		if life := c.node.Lives(); c.mainProcess == nil && life != c.startCount {
+			c.mainProcess = openMainProcess(c.node)
+			if c.mainProcess != nil {
+				c.startCount = life
 			}
 		}
 	}
@@ -221,7 +221,7 @@ func openMainProcess(n *cluster.Node) *proc.Pidfd {
 	return fd
 }
 
-func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *crashLoopMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
 	got := m.poll()
 	every := d.Duration("every")
@@ -264,7 +264,7 @@ func minCrashes(since, every time.Duration) int {
 	return max(scheduled-max(scheduled/10, 1), 1)
 }
 
-func (m *crashMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *crashLoopMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	before := m.poll()
 	r, a, err := m.Alive(ctx, 25*liveness.Interval)
 	if more := m.poll() - before; a.Yes && more > 0 {
@@ -274,7 +274,7 @@ func (m *crashMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 }
 
 // Relapse waits until the next crash would have been due, and returns a reason if one still happens.
-func (m *crashMeter) Relapse(ctx context.Context) string {
+func (m *crashLoopMeter) Relapse(ctx context.Context) string {
 	before := m.poll()
 	if !fault.Sleep(ctx, min(m.interval+liveness.HealedPause, fault.RelapseWithin)) {
 		return ""
@@ -285,7 +285,7 @@ func (m *crashMeter) Relapse(ctx context.Context) string {
 	return ""
 }
 
-func (m *crashMeter) Close() error {
+func (m *crashLoopMeter) Close() error {
 	if m.cancel != nil {
 		m.cancel()
 		m.wg.Wait()
@@ -294,16 +294,16 @@ func (m *crashMeter) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.crashes {
-		if c.main != nil {
-			c.main.Close()
-			c.main = nil
+		if c.mainProcess != nil {
+			c.mainProcess.Close()
+			c.mainProcess = nil
 		}
 	}
 	return nil
 }
 
 // Shown returns when the meter saw the first crash, or false if it saw none.
-func (m *crashMeter) Shown() (at time.Time, ok bool) {
+func (m *crashLoopMeter) Shown() (at time.Time, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.crashes {

@@ -33,7 +33,7 @@ const (
 // A synProbe tries to connect to a node from the clients' namespace while the node is down. The kernel of a machine
 // that has power replies with RST. A machine without power does not reply.
 type synProbe struct {
-	watch *downWatch
+	downtimeWatcher *downtimeWatcher
 
 	mu             sync.Mutex
 	sent, answered int
@@ -50,8 +50,8 @@ func (p *synProbe) run(ctx context.Context, client *os.File) {
 			}
 		}()
 		for {
-			if down, _ := p.watch.downtime(); down > 0 {
-				fd, err := p.connect()
+			if down, _ := p.downtimeWatcher.downtime(); down > 0 {
+				fd, err := p.sendSYN()
 				if err != nil {
 					return err
 				}
@@ -63,8 +63,8 @@ func (p *synProbe) run(ctx context.Context, client *os.File) {
 			if len(open) == 0 {
 				continue
 			}
-			replies, _ := unix.Poll(open, 0) // after EINTR, the next poll sees the replies
-			if p.watch.restarted() {         // checked after the poll, so that every counted reply predates the restart
+			replies, _ := unix.Poll(open, 0)         // after EINTR, the next poll sees the replies
+			if p.downtimeWatcher.restartHasBegun() { // checked after the poll, so that every counted reply predates the restart
 				return nil
 			}
 			p.mu.Lock()
@@ -88,14 +88,14 @@ func (p *synProbe) run(ctx context.Context, client *os.File) {
 }
 
 // sendSYN sends one SYN and returns its socket, which becomes writable once there is a reply.
-func (p *synProbe) connect() (int, error) {
+func (p *synProbe) sendSYN() (int, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, err
 	}
 	// Without the socket mark, the SYN would count as a request of a load tool.
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, netns.OwnMark)
-	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: p.watch.n.IP4().As4(), Port: synPort})
+	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: p.downtimeWatcher.node.IP4().As4(), Port: synPort})
 	if err != nil && err != unix.EINPROGRESS && err != unix.ECONNREFUSED {
 		unix.Close(fd)
 		return 0, err
@@ -105,17 +105,17 @@ func (p *synProbe) connect() (int, error) {
 
 // verifyNoReplies stores the counts of the probes in values. why describes the result for nodes that did not reply, and
 // bad has one message for each node that replied.
-func judgeSilence(probes []*synProbe, values map[string]any) (why string, bad []string, err error) {
+func verifyNoReplies(probes []*synProbe, values map[string]any) (why string, bad []string, err error) {
 	sent := 0
 	answered := 0
 	for _, p := range probes {
 		p.mu.Lock()
 		if p.err != nil {
-			err = fmt.Errorf("connect to %s while it is down: %w", p.watch.n.Name(), p.err)
+			err = fmt.Errorf("connect to %s while it is down: %w", p.downtimeWatcher.node.Name(), p.err)
 		}
 		if p.answered > 0 {
 			bad = append(bad, fmt.Sprintf("%s: replied to %d of %d connection attempts while it had no power",
-				p.watch.n.Name(), p.answered, p.sent))
+				p.downtimeWatcher.node.Name(), p.answered, p.sent))
 		}
 		sent += p.sent
 		answered += p.answered

@@ -56,5 +56,5 @@ func (m *KillMeter) StillDown() (fault.Reading, fault.Answer, error) {
 			return fault.Reading{}, fault.Answer{Why: n.Name() + " runs again"}, err
 		}
 	}
-	return fault.Yes(map[string]any{"n": len(m.Nodes)}, "left down, as requested: %s", strings.Join(m.names, ", "))
+	return fault.Yes(map[string]any{"n": len(m.Nodes)}, "left down, as requested: %s", strings.Join(m.nodeNames, ", "))
 }

@@ -14,12 +14,12 @@ import (
 // A stuckThreadScanner detects the threads of a node that a freeze cannot stop because they are in uninterruptible
 // sleep, for example on a hung disk. Such threads freeze before they run any user code. The node is therefore
 // effectively paused, although the kernel does not report it as frozen.
-type stuckTasks struct {
-	bySIGSTOP bool      // true if the pause uses SIGSTOP, so a thread in ordinary sleep may still wake up and run
-	lastScan  time.Time // time of the latest scan
-	asleep    map[int]string
-	running   bool // true if the latest scan found a thread that may be running
-	confirmed bool // true if the stuck threads are the only threads that are not frozen yet
+type stuckThreadScanner struct {
+	bySIGSTOP     bool      // true if the pause uses SIGSTOP, so a thread in ordinary sleep may still wake up and run
+	lastScan      time.Time // time of the latest scan
+	stuckThreads  map[int]string
+	foundRunning  bool // true if the latest scan found a thread that may be running
+	onlyStuckLeft bool // true if the stuck threads are the only threads that are not frozen yet
 }
 
 const (
@@ -33,48 +33,48 @@ const (
 
 // onlyStuckRemain scans the threads of n. It reports whether no thread was running in two consecutive scans, and some
 // thread was in uninterruptible sleep in both.
-func (s *stuckTasks) onlyStuckRemain(n *cluster.Node) bool {
+func (s *stuckThreadScanner) onlyStuckRemain(n *cluster.Node) bool {
 	if time.Since(s.lastScan) < stuckScanInterval {
 		return false
 	}
 	before := *s
-	*s = stuckTasks{bySIGSTOP: s.bySIGSTOP, lastScan: time.Now(), asleep: map[int]string{}}
+	*s = stuckThreadScanner{bySIGSTOP: s.bySIGSTOP, lastScan: time.Now(), stuckThreads: map[int]string{}}
 	pids, err := n.Pids()
 	for _, pid := range pids {
 		tasks, e := proc.Tasks(pid)
-		s.running = s.running || err != nil || e != nil // a thread that cannot be read may be running
+		s.foundRunning = s.foundRunning || err != nil || e != nil // a thread that cannot be read may be running
 		for _, t := range tasks {
 			switch {
 			case t.State == 'R', s.bySIGSTOP && t.State == 'S':
-				s.running = true
+				s.foundRunning = true
 			case t.State == 'D' && t.Waiting != "__refrigerator":
 				// The check excludes __refrigerator, the kernel function in which the cgroup v1 freezer holds threads.
-				s.asleep[t.TID] = fmt.Sprintf("thread %d (%s) of %s in uninterruptible sleep", t.TID, t.Name, n.Name())
+				s.stuckThreads[t.TID] = fmt.Sprintf("thread %d (%s) of %s in uninterruptible sleep", t.TID, t.Name, n.Name())
 				if t.Waiting != "" {
-					s.asleep[t.TID] += " in " + t.Waiting
+					s.stuckThreads[t.TID] += " in " + t.Waiting
 				}
 			}
 		}
 	}
-	for tid := range s.asleep {
-		_, was := before.asleep[tid]
-		s.confirmed = s.confirmed || (was && !s.running && !before.running)
+	for tid := range s.stuckThreads {
+		_, was := before.stuckThreads[tid]
+		s.onlyStuckLeft = s.onlyStuckLeft || (was && !s.foundRunning && !before.foundRunning)
 	}
-	return s.confirmed
+	return s.onlyStuckLeft
 }
 
 // String describes the stuck threads if they were the only ones not frozen, and returns "" otherwise.
-func (s *stuckTasks) String() string {
-	if !s.confirmed {
+func (s *stuckThreadScanner) String() string {
+	if !s.onlyStuckLeft {
 		return ""
 	}
-	return strings.Join(slices.Sorted(maps.Values(s.asleep)), ", ")
+	return strings.Join(slices.Sorted(maps.Values(s.stuckThreads)), ", ")
 }
 
 // annotate adds the threads in uninterruptible sleep to the error of a freeze.
-func (s *stuckTasks) annotate(err error) error {
-	if err == nil || len(s.asleep) == 0 {
+func (s *stuckThreadScanner) annotate(err error) error {
+	if err == nil || len(s.stuckThreads) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w; %s", err, strings.Join(slices.Sorted(maps.Values(s.asleep)), ", "))
+	return fmt.Errorf("%w; %s", err, strings.Join(slices.Sorted(maps.Values(s.stuckThreads)), ", "))
 }
