@@ -18,9 +18,9 @@ func TestNoMorePausesAreCountedThanWereScheduled(t *testing.T) {
 		every, observed time.Duration
 		want            []time.Duration
 	}{
-		{"one was asked for", 0, time.Second, []time.Duration{102 * s}},
-		{"one each 400 ms in a second: three at most", 400 * s, time.Second, []time.Duration{102 * s, 101 * s, 99 * s}},
-		{"what is shorter than half is noise", 10 * s, time.Second, []time.Duration{102 * s, 101 * s, 99 * s, 53 * s}},
+		{"a single pause was requested", 0, time.Second, []time.Duration{102 * s}},
+		{"at most three pauses fit in a second at 400 ms intervals", 400 * s, time.Second, []time.Duration{102 * s, 101 * s, 99 * s}},
+		{"gaps under half the requested length are noise", 10 * s, time.Second, []time.Duration{102 * s, 101 * s, 99 * s, 53 * s}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := &pauseMeter{length: 100 * s, interval: tt.every}
@@ -40,12 +40,12 @@ func TestTooShortPausesAreDetectedDespiteACorrectMedian(t *testing.T) {
 		reported []time.Duration // the pauses that the runtime reports
 		ok       bool
 	}{
-		{"all whole", []time.Duration{301 * s, 302 * s, 300 * s, 310 * s, 299 * s}, nil, true},
-		{"one gap more, that was noise", []time.Duration{301 * s, 302 * s, 300 * s, 310 * s, 160 * s}, nil, true},
-		{"two of five", two, nil, false},
-		{"two gaps more, of which the runtime knows nothing", two, whole, true},
-		{"two that the runtime knows", two, []time.Duration{300 * s, 300 * s, 300 * s, 168 * s, 168 * s}, false},
-		{"two, where the runtime knows of whole ones that were not seen", two, append(whole, whole...), false},
+		{"all pauses have full length", []time.Duration{301 * s, 302 * s, 300 * s, 310 * s, 299 * s}, nil, true},
+		{"one short gap is tolerated as noise", []time.Duration{301 * s, 302 * s, 300 * s, 310 * s, 160 * s}, nil, true},
+		{"two of five pauses are short", two, nil, false},
+		{"two short gaps that the runtime does not report", two, whole, true},
+		{"two short pauses that the runtime reports", two, []time.Duration{300 * s, 300 * s, 300 * s, 168 * s, 168 * s}, false},
+		{"two short gaps while reported full pauses were not observed", two, append(whole, whole...), false},
 	} {
 		m := &pauseMeter{length: 300 * s, interval: time.Second, realGC: tt.reported != nil}
 		if why := m.checkPauses(tt.seen, tt.reported, nil, 0, s); (why == "") != tt.ok {
