@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRestartWithoutALengthIsNotPartOfTheBaseline(t *testing.T) {
+func TestRestartFaultWithoutPlannedDurationIsNotCountedInBaselinePhase(t *testing.T) {
 	// seconds returns consecutive baseline, fault and recovery phases that end at the given seconds. Empty phases are
 	// omitted.
 	seconds := func(ends ...int64) (out []run.Phase) {
