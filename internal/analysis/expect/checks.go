@@ -48,9 +48,9 @@ func (p *parser) parseNamedCheck() (Sentence, error) {
 	return Sentence{Check: Named, Name: name}, nil
 }
 
-// CheckName returns the name of the check that the expectation refers to in the given workload, or "". In workloads
-// without registers, such as lease and stream, the expectations about linearizability and durability refer to the
-// workload's closest check.
+// CheckName returns the name of the check that the expectation refers to in the given workload, or "". Some workloads,
+// such as lease and stream, have no key-value registers. For those, an expectation of linearizability or durability
+// refers to the workload's most similar check.
 func (s Sentence) CheckName(workload string) string {
 	switch {
 	case workload == "lease" && (s.Check == Linearizable || s.Check == Durable):
@@ -69,8 +69,8 @@ func (s Sentence) CheckName(workload string) string {
 	return s.Name
 }
 
-// EvalCheck evaluates the expectation that a check passes. A check that is missing or has no evidence is inconclusive.
-// A command that ran on several nodes must pass on each.
+// EvalCheck evaluates the expectation that the named check passes. The result is inconclusive if the check is missing
+// or had no operations to examine. A check command that ran on several nodes must pass on each of them.
 func EvalCheck(name string, checks []run.Check) (worst run.Expectation) {
 	for _, c := range checks {
 		if have := strings.ToLower(c.Name); have != name && !strings.HasPrefix(have, name+" on ") {

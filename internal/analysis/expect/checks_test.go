@@ -19,7 +19,7 @@ func TestNamedCheckPassesOnlyWithEvidence(t *testing.T) {
 		"check exclusive": run.Pass,
 		"expires":         run.Inconclusive,
 		"fenced":          run.Inconclusive,
-		"linearizable":    run.Pass, // in the lease workload, this refers to the check exclusive
+		"linearizable":    run.Pass, // In the lease workload, "linearizable" refers to the check named "exclusive".
 		"available":       run.Fail,
 		"check Row count": run.Fail,
 	} {

@@ -16,6 +16,7 @@ import (
 // minOps is the number of operations needed to evaluate an expectation about latency or throughput.
 const minOps = 20
 
+// samplePolicy sets how many operations a measurement needs before an expectation is judged by it.
 var samplePolicy = metric.Policy{Latencies: minOps, Tail: 1, Due: minOps}
 
 // evalCondition evaluates a condition on a metric.
@@ -26,7 +27,7 @@ func (e *evaluation) evalCondition() {
 	}
 	if _, faulty := e.source.Phase("fault"); !faulty && e.sentence.Check == Compare && e.sentence.Period.Name == "" &&
 		!e.sentence.FromHeal() {
-		// otherwise the query would measure the whole run
+		// Without a fault phase, the query would otherwise measure the whole run.
 		e.setInconclusive(run.TooLittle, "the run has no such period (during faults)")
 		return
 	}
@@ -49,7 +50,7 @@ func (e *evaluation) evalCondition() {
 		return
 	}
 	for _, f := range e.sentence.Faults(e.source) {
-		// skip repetitions of a fault, which would make the message too long
+		// Mention a role change only for a fault's first repetition, so that the message stays short.
 		if f.RoleMoved != "" && f.ID == plan.EntryID(f.ID) {
 			e.result.Why += fmt.Sprintf(" (%s: %s)", f.ID, f.RoleMoved)
 		}
@@ -59,7 +60,7 @@ func (e *evaluation) evalCondition() {
 // referencePhase returns the name of the phase that a relative limit refers to.
 func (e *evaluation) referencePhase() string { return cmp.Or(e.sentence.Reference(), "baseline") }
 
-// compareRatio compares the limit with the ratio of m to the value in the reference phase.
+// compareRatio divides m by the value in the reference phase, and compares that ratio with the limit.
 func (e *evaluation) compareRatio(m metric.Measurement) {
 	base := e.measureReference()
 	if base.Problem != "" {
@@ -88,7 +89,7 @@ func (e *evaluation) measureReference() metric.Measurement {
 		return metric.Measurement{Problem: "the run has no " + phase}
 	}
 	lenient := samplePolicy
-	lenient.Due = 0 // the reference may be a fault phase with few scheduled operations
+	lenient.Due = 0 // The reference may be a fault phase, in which few operations may have been scheduled.
 	m := e.sentence.Over(e.source, lenient, []metric.Span{span}, "in "+phase)
 	switch {
 	case e.sentence.Metric.Name == metric.Throughput && phase == "baseline" && m.N < minOps:
@@ -102,7 +103,8 @@ func (e *evaluation) measureReference() metric.Measurement {
 	return m
 }
 
-// requirePrecision makes the verdict inconclusive unless every value from low to high gives the same verdict.
+// requirePrecision handles a measurement that is only known to lie between low and high. It makes the verdict
+// inconclusive unless every value in that range gives the same verdict.
 func (e *evaluation) requirePrecision(low, high float64) {
 	limit := *e.result.Limit
 	coarse := high >= 2*low
@@ -121,7 +123,8 @@ func (e *evaluation) requirePrecision(low, high float64) {
 	e.setInconclusive(run.TooLittle, "%s; but the data show only that it is %s", e.result.Why, known)
 }
 
-// judgeUnrecovered judges a time to recover for which only a lower bound is known.
+// judgeUnrecovered judges a time to recover if the run ended before the clients recovered, so that m is only a lower
+// bound.
 func (e *evaluation) judgeUnrecovered(m metric.Measurement) {
 	if m.Value < e.sentence.Threshold() {
 		e.setInconclusive(run.TooLittle, "%s; the limit is %s", m.Text, e.sentence.Limit)

@@ -21,7 +21,7 @@ func TestHistogramDecidesOnlyIfTheLimitIsOutsideItsBucket(t *testing.T) {
 		return metric.Reading{Value: (low + high) / 2, Low: low, High: high, N: 1000, What: "fsyncs"}
 	}
 	fast := bucket(1e6, 2e6)
-	slow := bucket(8e6, 16e6) // between 4 and 16 times as slow
+	slow := bucket(8e6, 16e6) // This is between 4 and 16 times as slow as fast.
 	for _, tt := range []struct {
 		expectation string
 		baseline    metric.Reading

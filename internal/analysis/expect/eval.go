@@ -8,8 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
-// Eval evaluates one expectation. The verdict is pass, fail or inconclusive, and Why explains it with the observed
-// values. Text is the canonical form; the caller sets file and line.
+// Eval evaluates one expectation. The result's verdict is pass, fail or inconclusive, and its Why field explains the
+// verdict with the observed values. Its Text field is the expectation in canonical form. The caller sets the file and
+// the line.
 func Eval(s Sentence, source metric.Source) run.Expectation {
 	out := run.Expectation{Text: s.String()}
 	e := evaluation{s, source, &out}

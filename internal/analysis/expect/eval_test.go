@@ -308,8 +308,8 @@ func TestUnion(t *testing.T) {
 	}
 }
 
-// withDiagnosis returns a function that sets a source's diagnosis. The diagnosis has one slow period of 3s, which
-// begins after ns later than the first fault.
+// withDiagnosis returns a function that sets a source's diagnosis. The diagnosis has one slowdown of 3s, which begins
+// delay ns after the start of the first fault.
 func withDiagnosis(after int64, answer run.Answer, suspects ...run.Suspect) func(*metric.Source) {
 	return func(n *metric.Source) {
 		from := n.Faults[0].Start + after

@@ -11,7 +11,7 @@ import (
 // Levels returns the isolation levels that a plan's expectations name, without duplicates.
 func Levels(p *plan.Plan) (levels []history.Isolation) {
 	for _, e := range p.Expect {
-		s, _ := Parse(e.Text) // an expectation that does not parse names no check
+		s, _ := Parse(e.Text) // The error is ignored, because an expectation that does not parse names no check.
 		level := history.Isolation(s.CheckName(p.Load.Kind))
 		if p.Load.Kind == "txn" && slices.Contains(history.Isolations, level) && !slices.Contains(levels, level) {
 			levels = append(levels, level)

@@ -10,12 +10,14 @@ import (
 	"brownout/internal/run"
 )
 
+// validCulprits lists the root causes that a diagnosis expectation may name.
 var culprits = slices.Clip(append(slices.Clone(run.Culprits), "none"))
 
 // A parser extends the grammar of metrics with expectations about checks, recovery and the diagnosis.
 type parser struct{ *metric.Parser }
 
-// Parse parses one expectation. ops are the load's [metric.Operations]. Every error is a [*metric.Error].
+// Parse parses one expectation. ops are the names of the load's operations, as returned by [metric.Operations]. Every
+// error is a [*metric.Error].
 func Parse(text string, ops ...string) (Sentence, error) {
 	words, err := metric.NewParser("expectation", text, ops)
 	if err != nil {
@@ -86,7 +88,7 @@ func (p *parser) parseDiagnosis() (Sentence, error) {
 	if found && culprit == "none" {
 		return s, p.Invalid(w, w, "none takes no location")
 	}
-	if found && at == "" { // the scenario validates the name, because it knows the nodes
+	if found && at == "" { // The name after @ is validated later with the scenario, which knows the nodes.
 		return s, p.Wrong(w, "leader, follower or a node after @, as in disk@leader", culprit+"@leader",
 			culprit+"@follower")
 	}

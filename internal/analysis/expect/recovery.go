@@ -11,8 +11,8 @@ import (
 // ended.
 const Recovery Check = "recovery"
 
-// A RecoveryClaim is the recovery class that a [Recovery] expectation requires. With BeforeFix, the class applies to
-// the time before the fix.
+// A RecoveryClaim is the recovery class, such as recovered or metastable, that a [Recovery] expectation requires. If
+// BeforeFix is set, the class applies to the time before the scenario's fix was applied.
 type RecoveryClaim struct {
 	Class     run.RecoveryClass
 	BeforeFix bool

@@ -1,8 +1,8 @@
 // Package expect parses the entries of a scenario's expect list and evaluates them against a run's measurements.
 //
-// An expectation compares one metric with one limit over one period, or names a check that always runs. One that
-// depends on an unverified fault or on too few operations is inconclusive and never passes. The caller computes all
-// measurements; the package uses no files and no clock.
+// An expectation compares one metric with one limit over one period, or names a check that always runs. An expectation
+// that depends on an unverified fault or on too few operations is inconclusive and never passes. The caller computes
+// all measurements; the package uses no files and no clock.
 package expect
 
 import (
@@ -16,25 +16,27 @@ type Check string
 
 // These are the types of expectations.
 const (
+	// Compare compares a metric of the operations or events with a limit.
 	Compare      Check = "compare"
-	Telemetry    Check = "telemetry" // a comparison of a telemetry series
+	Telemetry    Check = "telemetry" // Telemetry compares a statistic of a telemetry series with a limit.
 	Linearizable Check = "linearizable"
 	Durable      Check = "no acknowledged write is lost"
-	Diagnosis    Check = "diagnosis"
-	Named        Check = "check" // any other check of the workload, or a check command
+	// Diagnosis requires the diagnosis to name a given root cause.
+	Diagnosis Check = "diagnosis"
+	Named     Check = "check" // Named requires any other check of the workload, or a check command, to pass.
 )
 
-// A Sentence is one parsed expectation. Equivalent expectations compare equal and print the same.
+// A Sentence is one parsed expectation. Equivalent expectations compare equal and have the same string form.
 type Sentence struct {
 	Check Check
-	Name  string // set for Named, in lower case
+	Name  string // the name of the check, in lower case; set only for [Named]
 
-	metric.Condition // set for Compare and Telemetry; Diagnosis has only its period
+	metric.Condition // The condition is set for [Compare] and [Telemetry]. For [Diagnosis], only its period is set.
 
-	Culprit string // root cause for Diagnosis: network, cpu, ..., none
-	At      string // location for Diagnosis: a role, a node, or "" for anywhere
+	Culprit string // Culprit is the root cause that a [Diagnosis] expectation requires, such as network, cpu or none.
+	At      string // At is where that root cause must be: a role, a node, or "" for anywhere.
 
-	RecoveryClaim // set for Recovery
+	RecoveryClaim // set only for [Recovery]
 }
 
 // String formats the expectation in the syntax that [Parse] accepts.
