@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestNamedCheckPassesOnlyWithEvidence(t *testing.T) {
+func TestExpectationOnNamedCheckPassesOnlyIfCheckRanAndPassed(t *testing.T) {
 	checks := []run.Check{
 		{Name: "exclusive", Verdict: run.Pass},
 		{Name: "expires", Verdict: run.NotChecked},
@@ -30,7 +30,7 @@ func TestNamedCheckPassesOnlyWithEvidence(t *testing.T) {
 	}
 }
 
-func TestCheckOnSeveralNodesHasTheWorstVerdict(t *testing.T) {
+func TestCheckRunOnSeveralNodesTakesWorstVerdict(t *testing.T) {
 	for _, tt := range []struct{ onN1, onN2, want run.Verdict }{
 		{run.Pass, run.Pass, run.Pass},
 		{run.Pass, run.Fail, run.Fail},

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func evalText(t *testing.T, text string, source metric.Source) run.Expectation {
+func parseAndEval(t *testing.T, text string, source metric.Source) run.Expectation {
 	t.Helper()
 	s, err := Parse(text)
 	if err != nil {
@@ -16,7 +16,7 @@ func evalText(t *testing.T, text string, source metric.Source) run.Expectation {
 	return Eval(s, source)
 }
 
-func TestHistogramDecidesOnlyIfTheLimitIsOutsideItsBucket(t *testing.T) {
+func TestExpectationIsInconclusiveIfLimitLiesInsideHistogramBucket(t *testing.T) {
 	bucket := func(low, high float64) metric.Reading {
 		return metric.Reading{Value: (low + high) / 2, Low: low, High: high, N: 1000, What: "fsyncs"}
 	}
@@ -37,26 +37,26 @@ func TestHistogramDecidesOnlyIfTheLimitIsOutsideItsBucket(t *testing.T) {
 		{"p99(fsync) during f1 < 3x baseline", fast, run.Fail},
 		{"p99(fsync) during f1 > 3x baseline", bucket(0, 0), run.Inconclusive},
 	} {
-		source := fakeSource()
+		source := newFakeSource()
 		source.Series = func(_ metric.Series, spans []metric.Span) metric.Reading {
 			if spans[0].Start < 10*sec {
 				return tt.baseline
 			}
 			return slow
 		}
-		if got := evalText(t, tt.expectation, source); got.Verdict != tt.want {
+		if got := parseAndEval(t, tt.expectation, source); got.Verdict != tt.want {
 			t.Errorf("%s: got %s (%s), want %s", tt.expectation, got.Verdict, got.Why, tt.want)
 		}
 	}
 }
 
-func TestEachOutcomeMetricCountsItsOwnOperations(t *testing.T) {
-	source := fakeSource()
+func TestFailsUnknownErrorsAndAbortsEachCountMatchingOperations(t *testing.T) {
+	source := newFakeSource()
 	source.Count = func(metric.Ops, []metric.Span) metric.Counts {
 		return metric.Counts{OK: 1000, Fail: 1, Unknown: 2, Late: 4, Aborts: 8}
 	}
 	for name, want := range map[string]float64{"fails": 1, "unknown": 2, "errors": 7, "aborts": 8} {
-		got := evalText(t, name+" during f1 = 0", source)
+		got := parseAndEval(t, name+" during f1 = 0", source)
 		if got.Verdict != run.Fail || got.Observed == nil || *got.Observed != want {
 			t.Errorf("%s: got %s (%s), want a failure with %g operations", name, got.Verdict, got.Why, want)
 		}

@@ -10,7 +10,7 @@ import (
 
 // evalDiagnosis compares the expected root cause with the one that the diagnosis found in the expectation's period.
 func (e *evaluation) evalDiagnosis() {
-	if r, why := e.sentence.Unproven(e.source); why != "" {
+	if r, why := e.expr.Unproven(e.source); why != "" {
 		e.setInconclusive(r, "%s", why)
 		return
 	}
@@ -19,26 +19,26 @@ func (e *evaluation) evalDiagnosis() {
 		e.setInconclusive(run.TooLittle, "%s", strings.TrimSuffix(why, ": "))
 		return
 	}
-	spans, periodText := e.sentence.Spans(e.source)
+	spans, periodText := e.expr.Spans(e.source)
 	if len(spans) == 0 {
 		all, _ := e.source.Phase("run")
 		spans = []metric.Span{all}
 	}
-	t, ok := bestOverlappingSlowTime(e.source.Diagnosis.Slow, spans)
+	t, ok := findMostOverlappingSlowdown(e.source.Diagnosis.Slow, spans)
 	if !ok {
-		if b := e.source.Diagnosis.Bottleneck; b != nil && b.NoBaseline && e.sentence.Culprit != "none" {
+		if b := e.source.Diagnosis.Bottleneck; b != nil && b.NoBaseline && e.expr.Culprit != "none" {
 			periodText += ", or no baseline to show it; the bottleneck is " + b.Text
 		}
-		e.passIf(e.sentence.Culprit == "none", "no client impact %s", periodText)
+		e.passIf(e.expr.Culprit == "none", "no client impact %s", periodText)
 		return
 	}
-	if e.sentence.Culprit == "none" {
+	if e.expr.Culprit == "none" {
 		e.passIf(t.Answer == run.Hidden, "diagnosis: %s", t.Text)
 		return
 	}
 	for _, s := range t.Suspects {
-		if s.Culprit == e.sentence.Culprit &&
-			(e.sentence.At == "" || e.sentence.At == s.Role || strings.EqualFold(e.sentence.At, s.Node)) {
+		if s.Culprit == e.expr.Culprit &&
+			(e.expr.At == "" || e.expr.At == s.Role || strings.EqualFold(e.expr.At, s.Node)) {
 			e.passIf(true, "the diagnosis names %s, confidence %.2f", formatSuspect(s), s.Confidence)
 			return
 		}
@@ -59,9 +59,9 @@ func formatSuspect(s run.Suspect) string {
 	return name
 }
 
-// bestOverlappingSlowTime returns the period of slowdown that overlaps spans the most. The overlap must exceed half of
+// findMostOverlappingSlowdown returns the period of slowdown that overlaps spans the most. The overlap must exceed half of
 // that period or a quarter of spans, so that the end of an earlier slowdown does not count.
-func bestOverlappingSlowTime(slow []run.SlowTime, spans []metric.Span) (best run.SlowTime, ok bool) {
+func findMostOverlappingSlowdown(slow []run.SlowTime, spans []metric.Span) (best run.SlowTime, ok bool) {
 	maxOverlap := int64(0)
 	for _, t := range slow {
 		overlap := int64(0)

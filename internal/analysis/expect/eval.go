@@ -33,9 +33,9 @@ func Eval(s Sentence, source metric.Source) run.Expectation {
 
 // An evaluation holds one expectation, the measurements that it is evaluated against, and the result.
 type evaluation struct {
-	sentence Sentence
-	source   metric.Source
-	result   *run.Expectation
+	expr   Sentence
+	source metric.Source
+	result *run.Expectation
 }
 
 func (e *evaluation) setVerdict(v run.Verdict, format string, a ...any) {

@@ -15,11 +15,11 @@ import (
 
 const sec = int64(1e9)
 
-func repeated(v, n int64) iter.Seq[int64] { return slices.Values(slices.Repeat([]int64{v}, int(n))) }
+func repeatValue(v, n int64) iter.Seq[int64] { return slices.Values(slices.Repeat([]int64{v}, int(n))) }
 
-// fakeSource returns the measurements of a run whose fault f1 lasts from 10s to 20s. Latency is 2ms in the baseline and
+// newFakeSource returns the measurements of a run whose fault f1 lasts from 10s to 20s. Latency is 2ms in the baseline and
 // 22ms in the fault phase. Each kind of operation runs 100 times a second.
-func fakeSource() metric.Source {
+func newFakeSource() metric.Source {
 	phases := []run.Phase{
 		{Name: "warmup", Start: 0, End: 2 * sec},
 		{Name: "baseline", Start: 2 * sec, End: 10 * sec},
@@ -38,7 +38,7 @@ func fakeSource() metric.Source {
 		Latencies: func(op metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
 			v := int64(2e6)
 			if op.Shard != "" {
-				return repeated(v, length(spans)/1e8)
+				return repeatValue(v, length(spans)/1e8)
 			}
 			if spans[0].Start >= 10*sec && spans[0].Start < 30*sec {
 				v = 22e6
@@ -50,7 +50,7 @@ func fakeSource() metric.Source {
 			if op.Kind == "cas" {
 				n = 15
 			}
-			return repeated(v, n)
+			return repeatValue(v, n)
 		},
 		Count: func(op metric.Ops, spans []metric.Span) metric.Counts {
 			if op.Kind == "delete" {
@@ -76,7 +76,7 @@ func fakeSource() metric.Source {
 	}
 }
 
-func TestEval(t *testing.T) {
+func TestEvalReturnsVerdictAndExplanationForEachMetric(t *testing.T) {
 	for _, tt := range []struct {
 		in   string
 		want run.Verdict
@@ -127,7 +127,7 @@ func TestEval(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := Eval(s, fakeSource())
+		got := Eval(s, newFakeSource())
 		if got.Verdict != tt.want || !strings.Contains(got.Why, tt.why) || got.Text != s.String() {
 			t.Errorf("%s: %s, %s\nwant %s, %s", tt.in, got.Verdict, got.Why, tt.want, tt.why)
 		}
@@ -151,7 +151,7 @@ func TestEvalSetsObservedValueAndLimit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := Eval(s, fakeSource())
+		got := Eval(s, newFakeSource())
 		if got.Observed == nil || got.Limit == nil {
 			t.Errorf("%s: %+v", tt.in, got)
 			continue
@@ -187,7 +187,7 @@ func TestUnverifiedFaultMakesDependentExpectationsInconclusive(t *testing.T) {
 		},
 		{"not measured", func(f *metric.Fault) { f.Bit = run.BitUnmeasured }, "f1 disk.delay was not measured"},
 	} {
-		n := fakeSource()
+		n := newFakeSource()
 		withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk"})(&n)
 		tt.change(&n.Faults[0])
 		for _, in := range dependent {
@@ -211,7 +211,7 @@ func TestUnverifiedFaultMakesDependentExpectationsInconclusive(t *testing.T) {
 	}
 }
 
-func TestEvalOnIncompleteAndFailedRuns(t *testing.T) {
+func TestEvalHandlesMissingPhasesFailedChecksAndDiagnoses(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*metric.Source)
@@ -282,7 +282,7 @@ func TestEvalOnIncompleteAndFailedRuns(t *testing.T) {
 			"diagnosis during f1 is none", run.Pass, "no client impact",
 		},
 	} {
-		n := fakeSource()
+		n := newFakeSource()
 		tt.change(&n)
 		s, err := Parse(tt.in)
 		if err != nil {
@@ -294,7 +294,7 @@ func TestEvalOnIncompleteAndFailedRuns(t *testing.T) {
 	}
 }
 
-func TestUnion(t *testing.T) {
+func TestUnionMergesOverlappingAndAdjacentSpans(t *testing.T) {
 	got := metric.Union([]metric.Span{
 		{Start: 5, End: 7},
 		{Start: 1, End: 3},
@@ -310,9 +310,9 @@ func TestUnion(t *testing.T) {
 
 // withDiagnosis returns a function that sets a source's diagnosis. The diagnosis has one slowdown of 3s, which begins
 // delay ns after the start of the first fault.
-func withDiagnosis(after int64, answer run.Answer, suspects ...run.Suspect) func(*metric.Source) {
+func withDiagnosis(delay int64, answer run.Answer, suspects ...run.Suspect) func(*metric.Source) {
 	return func(n *metric.Source) {
-		from := n.Faults[0].Start + after
+		from := n.Faults[0].Start + delay
 		text := "it was"
 		for _, s := range suspects {
 			text += " " + s.Culprit
@@ -323,8 +323,8 @@ func withDiagnosis(after int64, answer run.Answer, suspects ...run.Suspect) func
 	}
 }
 
-func TestFaultExpectationIsInconclusiveWithoutFaults(t *testing.T) {
-	n := fakeSource()
+func TestExpectationAboutFaultPhaseIsInconclusiveWithoutFaults(t *testing.T) {
+	n := newFakeSource()
 	n.Faults = nil
 	n.Phases = n.Phases[:2]
 	s, err := Parse("p50 < 1s")

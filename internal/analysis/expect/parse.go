@@ -11,7 +11,7 @@ import (
 )
 
 // validCulprits lists the root causes that a diagnosis expectation may name.
-var culprits = slices.Clip(append(slices.Clone(run.Culprits), "none"))
+var validCulprits = slices.Clip(append(slices.Clone(run.Culprits), "none"))
 
 // A parser extends the grammar of metrics with expectations about checks, recovery and the diagnosis.
 type parser struct{ *metric.Parser }
@@ -24,7 +24,7 @@ func Parse(text string, ops ...string) (Sentence, error) {
 		return Sentence{}, err
 	}
 	p := &parser{words}
-	s, err := p.parseSentence()
+	s, err := p.parseExpression()
 	if err := cmp.Or(err, p.End()); err != nil {
 		return Sentence{}, err
 	}
@@ -40,7 +40,7 @@ func Of(e run.Expectation, res run.Result) (Sentence, error) {
 	return Parse(e.Text, ops...)
 }
 
-func (p *parser) parseSentence() (Sentence, error) {
+func (p *parser) parseExpression() (Sentence, error) {
 	first := p.Peek()
 	switch {
 	case first.Text == "check" || slices.Contains(checkNames(), first.Text):
@@ -81,9 +81,9 @@ func (p *parser) parseDiagnosis() (Sentence, error) {
 	}
 	w := p.Take()
 	culprit, at, found := strings.Cut(w.Text, "@")
-	if !slices.Contains(culprits, culprit) {
-		return s, p.Wrong(w, "a culprit ("+strings.Join(culprits, ", ")+"), as in disk@follower",
-			append(culprits, "disk@leader", "disk@follower")...)
+	if !slices.Contains(validCulprits, culprit) {
+		return s, p.Wrong(w, "a culprit ("+strings.Join(validCulprits, ", ")+"), as in disk@follower",
+			append(validCulprits, "disk@leader", "disk@follower")...)
 	}
 	if found && culprit == "none" {
 		return s, p.Invalid(w, w, "none takes no location")

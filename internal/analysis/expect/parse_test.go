@@ -8,7 +8,7 @@ import (
 	"brownout/internal/analysis/metric"
 )
 
-func TestParse(t *testing.T) {
+func TestParsedExpectationPrintsInCanonicalFormAndRoundTrips(t *testing.T) {
 	for _, tt := range []struct{ in, prints string }{
 		{"linearizable", "linearizable"},
 		{"no acknowledged write is lost", "no acknowledged write is lost"},

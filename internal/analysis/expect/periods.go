@@ -12,23 +12,23 @@ func Periods(s Sentence, source metric.Source) (own, reference []metric.Span) {
 	if s.Check != Compare && s.Check != Telemetry {
 		return nil, nil
 	}
-	e := evaluation{sentence: s, source: source}
+	e := evaluation{expr: s, source: source}
 	if sp, ok := e.source.Phase(e.referencePhase()); ok && (s.NeedsBaseline() || s.Reference() != "") {
 		reference = []metric.Span{sp}
 	}
 	if s.Series.Stat == metric.CatchUp {
 		all, _ := e.source.Phase("run")
-		for _, f := range e.sentence.Faults(e.source) {
+		for _, f := range e.expr.Faults(e.source) {
 			own = append(own, metric.Span{Start: f.End, End: max(f.End, all.End)})
 		}
 		return metric.Union(own), nil
 	}
 	if s.Metric.Name != "time_to_recover" {
-		own, _ = e.sentence.Spans(e.source)
+		own, _ = e.expr.Spans(e.source)
 		return own, reference
 	}
 	all, _ := e.source.Phase("run")
-	for _, f := range e.sentence.Faults(e.source) {
+	for _, f := range e.expr.Faults(e.source) {
 		until := all.End
 		if f.Recovery >= 0 {
 			until = min(until, f.End+f.Recovery+recoveryWindowNanos)

@@ -55,12 +55,12 @@ func (p *parser) parseRecovery() (Sentence, error) {
 }
 
 func (e *evaluation) evalRecovery() {
-	if reason, why := e.sentence.Unproven(e.source); why != "" {
+	if reason, why := e.expr.Unproven(e.source); why != "" {
 		e.setInconclusive(reason, "%s", why)
 		return
 	}
 	r := e.source.Recovery
-	if r != nil && e.sentence.BeforeFix {
+	if r != nil && e.expr.BeforeFix {
 		r = r.BeforeFix
 		if r == nil {
 			e.setInconclusive(run.FixNotSeen, "no fix was applied after the last trigger had ended")
@@ -72,9 +72,9 @@ func (e *evaluation) evalRecovery() {
 		e.setInconclusive(run.TooLittle, "the run has no recovery phase after a fault, load entry or action")
 	case r.Class == run.RecoveryUnknown || r.Class == run.Overloaded:
 		e.setInconclusive(run.TooLittle, "%s", r.Why)
-	case r.Class == run.Draining && e.sentence.Class == run.Recovered:
+	case r.Class == run.Draining && e.expr.Class == run.Recovered:
 		e.setInconclusive(run.TooLittle, "draining: %s; lengthen timeline.recovery", r.Why)
 	default:
-		e.passIf(r.Class == e.sentence.Class, "%s: %s", r.Class, r.Why)
+		e.passIf(r.Class == e.expr.Class, "%s: %s", r.Class, r.Why)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRecoveryExpectationComparesTheRecoveryClass(t *testing.T) {
+func TestRecoveryExpectationPassesOnlyIfRunRecoveredAsStated(t *testing.T) {
 	class := func(c run.RecoveryClass) *run.Recovery { return &run.Recovery{Class: c} }
 	fixed := &run.Recovery{Class: run.Recovered, BeforeFix: class(run.Metastable)}
 	for _, tt := range []struct {
@@ -28,9 +28,9 @@ func TestRecoveryExpectationComparesTheRecoveryClass(t *testing.T) {
 		{"recovery before the fix is recovered", fixed, run.Fail},
 		{"recovery before the fix is metastable", class(run.Metastable), run.Inconclusive},
 	} {
-		source := fakeSource()
+		source := newFakeSource()
 		source.Recovery = tt.recovery
-		if got := evalText(t, tt.expectation, source); got.Verdict != tt.want {
+		if got := parseAndEval(t, tt.expectation, source); got.Verdict != tt.want {
 			t.Errorf("%s with %+v: got %s (%s), want %s", tt.expectation, tt.recovery, got.Verdict, got.Why, tt.want)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestParseSeries(t *testing.T) {
+func TestParseAcceptsValidTelemetryExpectationsAndRejectsInvalidOnes(t *testing.T) {
 	for text, want := range map[string]string{
 		"p99(fsync) < 10ms":                                "p99(fsync) < 10ms",
 		"max(lag) in recovery < 100":                       "max(lag) in recovery < 100",
