@@ -178,11 +178,11 @@ func TestUnverifiedFaultMakesDependentExpectationsInconclusive(t *testing.T) {
 		why    string
 	}{
 		{
-			"never fired", func(f *metric.Fault) { f.Fired = false; f.Why = "no node leads" },
+			"fault was never injected", func(f *metric.Fault) { f.Fired = false; f.Why = "no node leads" },
 			"f1 disk.delay was never injected: no node leads",
 		},
 		{
-			"did not bite", func(f *metric.Fault) { f.Bit = run.BitNo; f.Why = "saw 0.1ms" },
+			"fault had no effect", func(f *metric.Fault) { f.Bit = run.BitNo; f.Why = "saw 0.1ms" },
 			"f1 disk.delay had no verified effect: saw 0.1ms",
 		},
 		{"not measured", func(f *metric.Fault) { f.Bit = run.BitUnmeasured }, "f1 disk.delay was not measured"},
@@ -220,21 +220,21 @@ func TestEvalHandlesMissingPhasesFailedChecksAndDiagnoses(t *testing.T) {
 		why    string
 	}{
 		{"no baseline", func(n *metric.Source) { n.Phases = n.Phases[2:] }, "p99 < 3x baseline", run.Inconclusive, "the run has no baseline"},
-		{"no baseline, recovery", func(n *metric.Source) { n.Phases = n.Phases[2:] }, "time_to_recover(f1) < 3s", run.Inconclusive, "no baseline"},
+		{"time to recover without a baseline", func(n *metric.Source) { n.Phases = n.Phases[2:] }, "time_to_recover(f1) < 3s", run.Inconclusive, "no baseline"},
 		{
 			"interrupted before the recovery", func(n *metric.Source) { n.Phases = n.Phases[:3] },
 			"p99 in recovery < 3s",
 			run.Inconclusive, "no such period",
 		},
 		{"no phases at all", func(n *metric.Source) { n.Phases = nil }, "p99 < 3s", run.Inconclusive, "no such period"},
-		{"checker unknown", func(n *metric.Source) { n.Consistency = run.Consistency{Verdict: "unknown", Why: "budget spent"} }, "linearizable", run.Inconclusive, "budget spent"},
+		{"checker is undecided", func(n *metric.Source) { n.Consistency = run.Consistency{Verdict: "unknown", Why: "budget spent"} }, "linearizable", run.Inconclusive, "budget spent"},
 		{
-			"checker silent", func(n *metric.Source) { n.Consistency = run.Consistency{} }, "linearizable",
+			"checker returned no result", func(n *metric.Source) { n.Consistency = run.Consistency{} }, "linearizable",
 			run.Inconclusive,
 			"no result",
 		},
 		{"nothing checked", func(n *metric.Source) { n.Consistency.Ops = 0 }, "linearizable", run.Inconclusive, "no operation"},
-		{"violated", func(n *metric.Source) {
+		{"history is not linearizable", func(n *metric.Source) {
 			n.Consistency = run.Consistency{Verdict: "illegal", Violations: []run.Conflict{{Key: "k7", Label: "stale read"}, {}}}
 		}, "linearizable", run.Fail, "stale read of k7, and 1 more"},
 		{"lost", func(n *metric.Source) {
@@ -246,39 +246,39 @@ func TestEvalHandlesMissingPhasesFailedChecksAndDiagnoses(t *testing.T) {
 		},
 		{"nothing acknowledged", func(n *metric.Source) { n.Durability.Acknowledged = 0 }, "no acknowledged write is lost", run.Inconclusive, "no write"},
 		{
-			"not recovered, with time", func(n *metric.Source) { n.Faults[0].Recovery = -1 },
+			"not recovered long after the limit", func(n *metric.Source) { n.Faults[0].Recovery = -1 },
 			"time_to_recover(f1) < 5s",
 			run.Fail, "f1 had not recovered when the run ended 16s after the heal",
 		},
-		{"not recovered, hoped so", func(n *metric.Source) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) > 5s", run.Pass, "had not recovered"},
-		{"not recovered, too short", func(n *metric.Source) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) < 20s", run.Inconclusive, "the limit is 20s"},
+		{"not recovered and a lower limit is expected", func(n *metric.Source) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) > 5s", run.Pass, "had not recovered"},
+		{"not recovered but the run ended before the limit", func(n *metric.Source) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) < 20s", run.Inconclusive, "the limit is 20s"},
 		{
 			"not healed", func(n *metric.Source) { n.Faults[0].Healed = run.HealedNo }, "time_to_recover(f1) < 20s",
 			run.Inconclusive, "was not verified as healed",
 		},
-		{"not healed, then", func(n *metric.Source) { n.Faults[0].Healed = run.HealedNo }, "p99 during f1 < 20s", run.Pass, ""},
-		{"diagnosed", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2", Role: "leader", Confidence: 0.9}), "diagnosis is disk@leader", run.Pass, "names disk@n2 (leader), confidence 0.90"},
-		{"diagnosed by node", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2"}), "diagnosis is disk@n2", run.Pass, ""},
+		{"not healed and the limit is about the fault period", func(n *metric.Source) { n.Faults[0].Healed = run.HealedNo }, "p99 during f1 < 20s", run.Pass, ""},
+		{"diagnosis matches by role", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2", Role: "leader", Confidence: 0.9}), "diagnosis is disk@leader", run.Pass, "names disk@n2 (leader), confidence 0.90"},
+		{"diagnosis matches by node", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2"}), "diagnosis is disk@n2", run.Pass, ""},
 		{
-			"diagnosed wrongly", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "cpu", Node: "n2"}),
+			"diagnosis names another cause", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "cpu", Node: "n2"}),
 			"diagnosis is disk",
 			run.Fail, "diagnosis: it was cpu",
 		},
-		{"the second of two", withDiagnosis(1e9, run.Several, run.Suspect{Culprit: "cpu", Node: "n2"}, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, "names disk@n3"},
+		{"diagnosis matches the second of two suspects", withDiagnosis(1e9, run.Several, run.Suspect{Culprit: "cpu", Node: "n2"}, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, "names disk@n3"},
 		{
-			"diagnosed nothing", func(n *metric.Source) { n.Diagnosis.Answer = run.None },
+			"no slowdown and none is expected", func(n *metric.Source) { n.Diagnosis.Answer = run.None },
 			"diagnosis is none", run.Pass,
 			"no client impact",
 		},
 		{
-			"missed", func(n *metric.Source) { n.Diagnosis.Answer = run.None }, "diagnosis is disk", run.Fail,
+			"no slowdown but a cause is expected", func(n *metric.Source) { n.Diagnosis.Answer = run.None }, "diagnosis is disk", run.Fail,
 			"no client impact",
 		},
-		{"slow without a name", withDiagnosis(1e9, run.Unclear), "diagnosis is none", run.Fail, "diagnosis: it was"},
-		{"hidden by the quorum", withDiagnosis(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is none", run.Pass, ""},
-		{"hidden, and named", withDiagnosis(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, ""},
+		{"slowdown without a known cause", withDiagnosis(1e9, run.Unclear), "diagnosis is none", run.Fail, "diagnosis: it was"},
+		{"quorum hides a slow node and no cause is expected", withDiagnosis(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is none", run.Pass, ""},
+		{"quorum hides a slow node and that node is expected", withDiagnosis(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, ""},
 		{
-			"at another time", withDiagnosis(60e9, run.Named, run.Suspect{Culprit: "disk", Node: "n3"}),
+			"slowdown outside the expectation's period", withDiagnosis(60e9, run.Named, run.Suspect{Culprit: "disk", Node: "n3"}),
 			"diagnosis during f1 is none", run.Pass, "no client impact",
 		},
 	} {
