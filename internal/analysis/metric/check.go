@@ -17,6 +17,7 @@ import (
 type Scope struct {
 	Phases  []string // names of the phases that have a non-zero length
 	Entries []Entry
+	// Repeats is true if the timeline repeats.
 	Repeats bool
 	Ops     []string // operation names of the load; see [Operations]
 	Load    plan.Source
@@ -24,7 +25,7 @@ type Scope struct {
 	Target  plan.Target
 }
 
-// An Entry is a fault, a load entry or an action.
+// An Entry identifies one entry of a scenario's timeline: a fault, a change of the load or an action.
 type Entry struct{ ID, Kind, Name string }
 
 // ScopeOf returns the scope of a plan.
@@ -74,8 +75,10 @@ func (p Problem) Error() string {
 }
 
 var (
+	// entryScenarioFields are the scenario fields that define timeline entries.
 	entryScenarioFields = []string{"timeline.faults", "timeline.load", "timeline.actions"}
-	nodeScenarioFields  = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream"}
+	// nodeScenarioFields are the scenario fields that determine which nodes exist.
+	nodeScenarioFields = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream"}
 )
 
 // A validation collects the problems of one query.
@@ -129,7 +132,7 @@ func (q Query) CheckRatio(phase string, s Scope) []Problem {
 	return v.problems
 }
 
-// Check returns the problems of the query and those of its limit.
+// Check returns the reasons why the condition's query or its limit cannot be evaluated in a scope.
 func (c Condition) Check(s Scope) []Problem {
 	problems := append(c.Query.Check(s), c.CheckRatio(c.Reference(), s)...)
 	if why := c.constantOutcomeReason(); why != "" {
@@ -142,7 +145,7 @@ func (c Condition) Check(s Scope) []Problem {
 // it returns "".
 func (c Condition) constantOutcomeReason() string {
 	switch v := c.Threshold(); {
-	case c.IsSeries(): // a series can be negative, or exceed 100 % if it covers several CPUs
+	case c.IsSeries(): // A series has no fixed range: it can be negative, or exceed 100 % if it covers several CPUs.
 	case v == 0 && c.Cmp == "<":
 		return "always false: no value is less than " + c.Limit.String()
 	case v == 0 && c.Cmp == ">=":

@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// A Condition compares a query with a limit. Expectations and the limit of a sweep are conditions.
+// A Condition compares a query with a limit, as in "p99 < 20ms". Both an expectation and the limit of a sweep are
+// conditions.
 type Condition struct {
 	Query
 	Cmp   string // comparison operator: <, <=, >, >= or =
@@ -14,7 +15,8 @@ type Condition struct {
 
 var comparisonOperators = []string{"<", "<=", ">", ">=", "=", "is"}
 
-// ParseCondition reads a condition, such as "p99(put) during f1 < 3x baseline". ops are as for [Parse].
+// ParseCondition parses a condition, such as "p99(put) during f1 < 3x baseline". ops are the names of the load's
+// operations, as for [Parse].
 func ParseCondition(text string, ops ...string) (Condition, error) {
 	p, err := NewParser("limit", text, ops)
 	if err != nil {
@@ -94,7 +96,7 @@ func (c Condition) Threshold() float64 {
 	return c.Limit.Value
 }
 
-// Holds reports whether "observed comparison limit" is true. comparison is an operator as in [Condition.Cmp].
+// Holds reports whether comparing observed with limit gives true. comparison is the operator: <, <=, >, >= or =.
 func Holds(observed float64, comparison string, limit float64) bool {
 	switch comparison {
 	case "<":

@@ -7,18 +7,21 @@ import (
 	"strings"
 )
 
-// A Gate is a query to compare between two targets, and optionally the allowed change: "p50(put) during f1 < +10%".
+// A Gate is a regression limit for a comparison of two targets. It consists of a query and, optionally, the change that
+// is allowed between the targets, as in "p50(put) during f1 < +10%".
 type Gate struct {
 	Query
-	Cmp   string  // < or >; "" if there is no limit
-	Limit float64 // allowed change in percent; for outcome counts, in percentage points of all operations
+	Cmp string // < or >; "" if there is no limit
+	// Limit is the allowed change in percent. For a count of outcomes, such as errors, it is in percentage points of
+	// all operations.
+	Limit float64
 
 	// Amount is the text of the limit if the limit is an absolute difference, such as +500ms. Limit is then in the
 	// query's unit.
 	Amount string
 }
 
-// ParseGate reads a gate with its limit. ops are as for [Parse].
+// ParseGate parses a gate, which must include a limit. ops are the names of the load's operations, as for [Parse].
 func ParseGate(text string, ops ...string) (g Gate, err error) {
 	p, err := NewParser("gate", text, ops)
 	if err != nil {

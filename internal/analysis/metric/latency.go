@@ -36,6 +36,8 @@ func (m Metric) measureLatency(src Source, policy Policy, spans []Span, periodTe
 	return Measurement{Value: v, N: n, Text: fmt.Sprintf("%s %s (n=%d)", Show(v, "ns"), periodText, n)}
 }
 
+// quantile returns the q-quantile and the number of the latencies. Unless exact is set, it estimates the quantile from
+// a histogram.
 func quantile(latencies iter.Seq[int64], q float64, exact bool) (v float64, n int64) {
 	if exact {
 		var all []float64

@@ -11,26 +11,29 @@ import (
 	"brownout/internal/run"
 )
 
-// A Policy sets the minimum number of operations that a command requires for one measurement. The zero value accepts a
-// single operation.
+// A Policy sets the minimum number of operations that a command requires for one measurement. With the zero value, a
+// single operation is enough.
 type Policy struct {
 	Latencies int64   // minimum number of operations for a latency statistic
-	Tail      float64 // minimum number of operations in the shorter tail of a percentile
+	Tail      float64 // minimum number of operations beyond a percentile, on whichever side has fewer
 	Outcomes  int64   // minimum number of operations for a count of outcomes
 	Due       int64   // minimum number of scheduled operations for a throughput
 
-	UnverifiedRun bool // measure "in run" even if a fault was not verified
-	Exact         bool // keep all latencies in memory instead of a histogram, and do not round their statistics
+	// UnverifiedRun allows a query over the whole run ("in run") to be measured even if a fault was not verified.
+	UnverifiedRun bool
+	// Exact keeps all latencies in memory instead of a histogram, and disables the rounding of their statistics.
+	Exact bool
 }
 
-// A Measurement is the value of a query in one run or trial. Comparisons and sweeps store it.
+// A Measurement is the value of a query in one run or one trial of a sweep. The results of comparisons and sweeps store
+// it.
 type Measurement struct {
-	Value   float64 `json:"value"`             // in the query's unit
+	Value   float64 `json:"value"`             // the value, in the query's unit
 	N       int64   `json:"n"`                 // number of operations or samples
 	Problem string  `json:"why,omitempty"`     // why there is no value
-	Idle    bool    `json:"idle,omitempty"`    // no value because no operation completed
-	TooFew  bool    `json:"too_few,omitempty"` // no value because N is too small
-	Queued  float64 `json:"queued,omitempty"`  // the part of the errors that a lack of clients explains
+	Idle    bool    `json:"idle,omitempty"`    // there is no value because no operation completed
+	TooFew  bool    `json:"too_few,omitempty"` // there is no value because N is too small
+	Queued  float64 `json:"queued,omitempty"`  // how much of an error count is due to a lack of free clients
 
 	// Low and High bound the true value if Value is an estimate, such as one from a histogram. If AtLeast is set, there
 	// is no upper bound.
@@ -130,7 +133,8 @@ func (m Metric) measureThroughput(src Source, policy Policy, spans []Span, perio
 	if length <= 0 {
 		return noValue(run.TooLittle, "no measurable time %s", periodText)
 	}
-	if policy.Due > 0 && src.Load.Adjustable { // skipped for a load tool, which sends nothing while it waits
+	// Skip this check for a load tool, which schedules no operations while it waits for replies.
+	if policy.Due > 0 && src.Load.Adjustable {
 		if due := src.Count(m.Ops(), spans).All(); due < policy.Due {
 			return noValue(run.TooLittle, "only %s due %s", m.Operations(due), periodText)
 		}
@@ -183,7 +187,8 @@ func (q Query) measureRecovery(src Source) Measurement {
 		return noValue(run.TooLittle, "the run has no baseline to measure recovery against")
 	}
 	whole, _ := src.Phase("run")
-	faults := q.Faults(src) // not empty, because Measure has checked Unproven
+	// faults is not empty, because Measure has already rejected a query whose fault does not exist.
+	faults := q.Faults(src)
 	out := Measurement{N: int64(len(faults))}
 	if i := slices.IndexFunc(faults, func(f Fault) bool { return f.Recovery < 0 }); i >= 0 {
 		left := max(0, whole.End-src.faultEnd(faults[i]))
@@ -239,6 +244,7 @@ func (q Query) measureSeries(src Source, spans []Span, periodText string) Measur
 	return out
 }
 
+// measurement converts r to a Measurement, multiplying its value and bounds by scale.
 func (r Reading) measurement(scale float64) Measurement {
 	out := Measurement{Value: r.Value * scale, N: r.N, AtLeast: math.IsInf(r.High, 1)}
 	if r.Low == r.High {

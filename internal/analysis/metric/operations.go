@@ -10,11 +10,11 @@ import (
 	"brownout/internal/plan"
 )
 
-// All selects the scheduled operations of every kind.
+// All is the operation name that selects the scheduled operations of every kind.
 const All = "all"
 
-// Operations returns the names that a metric can select in a load: those of its mixes, and its workload's background
-// operations.
+// Operations returns the names of the operations that a metric can select in a load: the operations in the load's
+// mixes, and the background operations of its workload.
 func Operations(l plan.Load) []string {
 	names := l.Kinds()
 	for _, row := range history.Kinds {
@@ -33,8 +33,8 @@ func builtinOps() (names []string) {
 	return names
 }
 
-// opNamed returns the operation that a word names, in the load's spelling, or "". It also accepts the operations of
-// other workloads, so that [Query.Check] can report that this workload lacks them.
+// opNamed returns the name of the operation that text refers to, ignoring case, or "" if there is none. It also accepts
+// the operations of other workloads, so that [Query.Check] can report that this workload lacks them.
 func (p *Parser) opNamed(text string) string {
 	for _, name := range slices.Concat(p.ops, builtinOps(), []string{All, string(history.ToolRequest)}) {
 		if strings.EqualFold(name, text) {

@@ -9,7 +9,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// Parse parses a query without a limit. ops are the [Operations] of the load, which may include user-defined names.
+// Parse parses a query without a limit. ops are the names of the load's operations, as returned by [Operations]. They
+// may include user-defined names.
 func Parse(text string, ops ...string) (Query, error) {
 	p, err := NewParser("metric", text, ops)
 	if err != nil {

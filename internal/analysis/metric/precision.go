@@ -9,14 +9,15 @@ import (
 )
 
 // A Precision is a query and the requested width of its confidence interval. It is the value of a sweep's "until"
-// field.
+// field, which says how precisely the query must be measured.
 type Precision struct {
 	Query
-	Reference string  // the phase whose value divides the query's, or ""
+	Reference string  // the phase by whose value the query's value is divided; "" for no division
 	Within    float64 // half-width of the confidence interval, in percent
 }
 
-// ParsePrecision reads "p50(put) ±5%" or "p50(put) / baseline ±5%". ops are as for [Parse].
+// ParsePrecision parses a precision, such as "p50(put) ±5%" or "p50(put) / baseline ±5%". ops are the names of the
+// load's operations, as for [Parse].
 func ParsePrecision(text string, ops ...string) (p Precision, err error) {
 	query, share, ok := strings.Cut(strings.NewReplacer("+/-", "±", "+-", "±").Replace(text), "±")
 	if !ok {
@@ -28,7 +29,8 @@ func ParsePrecision(text string, ops ...string) (p Precision, err error) {
 	if p.Within == 0 {
 		return p, fmt.Errorf("a confidence interval of ±%s cannot be reached", share)
 	}
-	if i := strings.LastIndex(query, "/"); i >= 0 { // a label value can also contain a slash
+	// Only a trailing phase name counts as a divisor, because a label value can also contain a slash.
+	if i := strings.LastIndex(query, "/"); i >= 0 {
 		if phase := strings.ToLower(strings.TrimSpace(query[i+1:])); phase == "baseline" || phase == "fault" {
 			p.Reference = phase
 			query = query[:i]

@@ -13,15 +13,15 @@ import (
 	"strings"
 )
 
-// A Query is a statistic over a period. Either Metric or Series is set. Equivalent queries compare equal and print the
-// same.
+// A Query is a statistic over a period. Either Metric or Series is set. Equivalent queries compare equal and have the
+// same string form.
 type Query struct {
 	Metric
 	Series Series
 	Period Period
 }
 
-// Of returns the query of a statistic of one kind of operation, or of [All].
+// Of returns the query for a statistic over a period. op is the name of one kind of operation, or [All].
 func Of(statistic, op string, period Period) Query {
 	return Query{Metric: Metric{Name: statistic, Op: op}, Period: period}
 }
@@ -79,21 +79,23 @@ func (q Query) Unit() string {
 
 // A Metric is a statistic of the operations or the events of a run.
 type Metric struct {
-	Name    string // p95, mean, max, throughput, errors, unknown, fails, leader_changes, time_to_recover
+	Name    string // name of the statistic, such as p95, mean, throughput, errors or time_to_recover
 	Op      string // operation name, such as get, put or all; "" if the statistic takes no operation
-	Service bool   // latency counts from the send time instead of the due time
-	Answer  bool   // with Service: latency ends at the first reply, even if that is a refusal and the client retries
-	Shard   string // restricts the metric to this shard's keys or leaders; "" for all shards
-	Fault   string // fault kind or id, for time_to_recover
+	Service bool   // whether latency counts from the send time instead of the due time
+	// Answer makes the latency end at the first reply, even if that reply is a refusal and the client retries. It is
+	// set only together with Service.
+	Answer bool
+	Shard  string // restricts the metric to this shard's keys or leaders; "" for all shards
+	Fault  string // fault kind or id, for time_to_recover
 }
 
-// A Place distinguishes a period that is a phase from one that is a fault.
+// A Place indicates whether a [Period] is a phase of the run or the duration of a timeline entry, such as a fault.
 type Place string
 
 // Values of [Place].
 const (
-	InPhase     Place = "in"     // the name is warmup, baseline, fault, fixed, recovery or run
-	DuringFault Place = "during" // the name is the kind, id or name of a timeline entry
+	InPhase     Place = "in"     // The period's name is a phase: warmup, baseline, fault, fixed, recovery or run.
+	DuringFault Place = "during" // The period's name is the kind, id or name of a timeline entry.
 )
 
 // A Period is the time window of a metric. The zero value is the fault phase, which lasts from the start of the first

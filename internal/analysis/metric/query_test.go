@@ -154,7 +154,7 @@ func TestLatencyStatistics(t *testing.T) {
 	}
 }
 
-// FuzzSuffixes checks that formatting and parsing again preserves a gate and the query of a precision.
+// FuzzSuffixes checks that a gate, and the query of a precision, are unchanged after being formatted and parsed again.
 func FuzzSuffixes(f *testing.F) {
 	for _, s := range Statistics {
 		f.Add(s.Example + " < +5ms")

@@ -8,15 +8,16 @@ import (
 	"brownout/internal/run"
 )
 
-// A reporter describes the runtime series that a store reports.
+// A reporter describes which runtime metrics a built-in store reports.
 type reporter struct {
-	// labels are the prefixes, before ": ", of the descriptions of the store's own series in [run.Metrics]. The label
-	// "" selects the descriptions without a prefix.
+	// docPrefixes selects the store's own series from [run.Metrics] by the text before ": " in their descriptions. The
+	// prefix "" selects the descriptions that have no prefix.
 	labels []string
 	shared []string // names of kvserver series that this store also reports
 }
 
-// reporters maps each built-in store to its series. Any other target may report any series.
+// reporters maps each built-in store to the runtime metrics that it reports. Any other target is assumed to be able to
+// report any metric.
 var reporters = map[string]reporter{
 	"kvserver": {labels: []string{""}},
 	"nats":     {},
@@ -32,7 +33,8 @@ var reporters = map[string]reporter{
 	}},
 }
 
-// mayReport returns false only if a store is known to lack a runtime series.
+// mayReport reports whether a store may have the named runtime series. It returns false only if the store is known to
+// lack the series.
 func mayReport(store, name string) bool {
 	r, known := reporters[store]
 	return !known || name == run.ReadingsFailed || slices.ContainsFunc(run.AllMetrics(), func(m run.Metric) bool {
@@ -46,8 +48,8 @@ func mayReport(store, name string) bool {
 	})
 }
 
-// storesOf returns the built-in stores of a target whose state brownout can query. A node group is recognized by its
-// kind or by its client protocol.
+// storesOf returns the kinds of built-in store in a target, whose state brownout knows how to query. A node group
+// counts as such a store if either its kind or its client protocol is built in.
 func storesOf(t plan.Target) (stores []string) {
 	for _, g := range t.NodeGroups() {
 		if groupTarget := t.Of(g); groupTarget.Program == nil {

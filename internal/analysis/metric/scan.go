@@ -39,16 +39,18 @@ type Word struct {
 	start, end int
 }
 
-// A Parser reads a text word by word. Package expect uses it to extend the grammar. All its errors are [*Error].
+// A Parser parses the text of a query word by word. Package expect uses it to extend the grammar. All errors that it
+// returns are of type [*Error].
 type Parser struct {
-	textKind string // what errors call the text, such as "gate"
+	textKind string // the noun by which error messages refer to the text, such as "gate"
 	text     string
 	ops      []string // operation names of the load; nil if the load is unknown
 	words    []Word
 	next     int
 }
 
-// NewParser returns a parser for text. textKind is what errors call the text, and ops are the load's [Operations].
+// NewParser returns a parser for text. textKind is the noun by which error messages refer to the text, such as "gate".
+// ops are the names of the load's operations; see [Operations].
 func NewParser(textKind, text string, ops []string) (*Parser, error) {
 	p := &Parser{textKind: textKind, text: text, ops: ops}
 	return p, p.scan()
@@ -116,7 +118,7 @@ func (p *Parser) Take() Word {
 	return w
 }
 
-// Accept takes the next word if it is one of words.
+// Accept consumes the next word if it is one of words, and reports whether it did.
 func (p *Parser) Accept(words ...string) bool {
 	if w := p.Peek(); w.Text != "" && slices.Contains(words, w.Text) {
 		p.next++
@@ -136,7 +138,8 @@ func (p *Parser) Wrong(w Word, expected string, known ...string) error {
 	e.Msg = fmt.Sprintf("unexpected %q; expected %s", w.Text, expected)
 	digits := strings.TrimPrefix(w.Text, "p")
 	if slices.Contains(known, "p99") && digits != "" && strings.Trim(digits, "0123456789.") == "" {
-		e.Hint = "a percentile is above p0 and at most p100" // a spelling hint would suggest an unrelated percentile
+		// Give no spelling hint, which would suggest an unrelated percentile.
+		e.Hint = "a percentile is above p0 and at most p100"
 		return e
 	}
 	e.Suggestion = nearest.Suggest(w.Text, known)
@@ -211,7 +214,8 @@ func (p *Parser) End() error {
 	return nil
 }
 
-// joinPercentile turns k6's spelling of a percentile, p(95), into one word if the words end with it.
+// joinPercentile checks whether words ends with a percentile in the syntax of the load tool k6, such as p(95). If so,
+// it replaces those four words with the single word p95.
 func joinPercentile(words []Word) []Word {
 	n := len(words) - 4
 	if n < 0 || words[n].Text != "p" || words[n+1].Text != "(" || words[n+3].Text != ")" {

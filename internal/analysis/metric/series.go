@@ -21,11 +21,11 @@ type Series struct {
 	Source string // the telemetry source, as in [run.Sample]
 	Name   string // name of the series in the samples; a Prometheus series may include labels
 	Nodes  string // node selector; "" for all nodes
-	After  string // fault kind, id or name, for time_to_catch_up; "" for all
+	After  string // for time_to_catch_up, the kind, id or name of the fault; "" for all faults
 
 	Unit    run.Unit
 	Scale   float64 // factor that converts a sampled value to Unit
-	Counter bool    // the series is known to be cumulative
+	Counter bool    // whether the series is known to be cumulative
 }
 
 func (s Series) String() string {
@@ -95,7 +95,7 @@ func builtinSeries(word string) (found []run.Metric) {
 var prometheusNamePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z_:][a-zA-Z0-9_:]*$`) })
 
 // isTelemetryQuery reports whether the text is a query on telemetry rather than on operations. If an operation of the
-// load and a series have the same name, the operation wins, and the series needs its source prefix, as in
+// load and a series have the same name, the name means the operation, and the series needs its source prefix, as in
 // replication.lag.
 func (p *Parser) isTelemetryQuery() bool {
 	stat := canonicalName(p.Peek().Text)
@@ -109,7 +109,8 @@ func (p *Parser) isTelemetryQuery() bool {
 	if p.opNamed(name) != "" {
 		return false
 	}
-	// A near miss of an operation is a series only if it parses as one: "write" suggests put, not write_bytes.
+	// A name that resembles an operation counts as a series only if it parses as a series. For example, the error for
+	// "write" should suggest put, not write_bytes.
 	if nearest.Word(name, slices.Concat(p.ops, builtinOps())) != "" {
 		lookahead := *p
 		lookahead.next = 2

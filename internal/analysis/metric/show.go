@@ -11,7 +11,7 @@ import (
 func Show(v float64, unit string) string {
 	switch unit {
 	case "ns":
-		return quantity.Time(int64(min(v, math.MaxInt64-1023))) // the largest float64 that fits in an int64
+		return quantity.Time(int64(min(v, math.MaxInt64-1023))) // The cap is the largest float64 that fits in an int64.
 	case "bytes", "bytes_per_s":
 		power := 0
 		for ; math.Abs(v) >= 1024 && power < 4; power++ {

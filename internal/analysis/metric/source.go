@@ -9,21 +9,23 @@ import (
 	"brownout/internal/run"
 )
 
-// Ops selects operations by kind (or "all") and by the shard of their key ("" for all shards).
+// Ops selects operations by their kind and by the shard of their key. The kind "all" selects every kind, and the shard
+// "" selects every shard.
 type Ops struct {
 	Kind, Shard string
-	Answer      bool // latency ends at the first reply
+	Answer      bool // whether an operation's latency ends at its first reply
 }
 
-// A Source supplies what a run recorded, for queries and expectations. Times are ns since the run's start. The
-// functions select operations by their due time and exclude the final reads; spans do not overlap.
+// A Source supplies the data that a run recorded, so that queries and expectations can be evaluated. Times are in ns
+// since the start of the run. The functions select operations by their due time and exclude the final reads. The spans
+// that are passed to them do not overlap.
 type Source struct {
 	// Latencies yields the latencies in spans, from the send time if service is set, else from the due time.
 	// math.MaxInt64 stands for an operation that was never sent.
 	Latencies func(ops Ops, service bool, spans []Span) iter.Seq[int64]
 
-	// Means, if set, replaces Latencies when computing the mean, because a load tool's summaries are not single
-	// requests.
+	// Means, if set, replaces Latencies for computing the mean. It is needed because a load tool's summaries give a
+	// mean latency, but no latencies of single requests.
 	Means func(ops Ops, service bool, spans []Span) iter.Seq[int64]
 
 	// Count returns the outcomes of the operations that were due in spans.
@@ -44,11 +46,13 @@ type Source struct {
 	// CatchUp returns the longest time that the selected nodes took to catch up with the leader after faults.
 	CatchUp func(s Series, faults []Fault) Reading
 
-	Load     plan.Source // without PerRequest, only the mean latency and the counts are known
-	Interval int64       // time between a load tool's summaries, if means and counts come from them
+	// Load describes the load. If its PerRequest field is false, only the mean latency and the counts are known.
+	Load plan.Source
+	// Interval is the time between a load tool's summaries if means and counts come from those summaries, or else 0.
+	Interval int64
 
-	// RecoveryShown is the time needed to confirm a recovery. A recovery within this time of the run's end is not
-	// detected.
+	// RecoveryShown is how long the clients must perform normally before a recovery is confirmed. A recovery within
+	// this time of the run's end is not detected.
 	RecoveryShown int64
 
 	Phases      []run.Phase // only name, start and end are used
@@ -66,10 +70,10 @@ type Span struct{ Start, End int64 }
 // Counts holds the numbers of operations by outcome.
 type Counts struct {
 	OK, Fail, Unknown    int64
-	Late, Queued, Aborts int64 // as in [run.Ops]
+	Late, Queued, Aborts int64 // These count the late, queued and aborted operations, as defined in [run.Ops].
 }
 
-// Errors is the number of operations that did not succeed in time.
+// Errors returns the number of operations that did not succeed within the timeout.
 func (c Counts) Errors() int64 { return c.Fail + c.Unknown + c.Late }
 
 // All returns the total number of operations.
@@ -78,8 +82,8 @@ func (c Counts) All() int64 { return c.OK + c.Aborts + c.Fail + c.Unknown }
 // A Fault is the recorded state of one planned fault. Load entries are represented as faults too; see [OfLoad].
 type Fault struct {
 	run.Fault
-	Name  string // given by the scenario; may be empty
-	Fired bool   // whether it was injected; Start and End are then the actual times
+	Name  string // the name that the scenario gives the entry; may be empty
+	Fired bool   // whether the fault was injected; if so, Start and End are the actual times
 }
 
 // OfLoad converts load entries to faults, so that queries can name them as periods.
@@ -107,13 +111,13 @@ func Union(spans []Span) []Span {
 	return out
 }
 
-// A Reading is the value of a [Series] statistic, in its unit; a rate is per second.
+// A Reading is the value of a statistic of a telemetry [Series], in the unit of the series. A rate is per second.
 type Reading struct {
-	Value     float64 // an estimate, unless Low and High are equal
-	Low, High float64 // the true value lies between them; High may be infinite
+	Value     float64 // the value; it is an estimate unless Low and High are equal
+	Low, High float64 // bounds of the true value; High may be infinite
 	N         int64   // number of observations
 	Of        string  // the node and labels that the value comes from; "" for a sum
-	What      string  // what the observations are, such as "fsyncs" or "samples"
+	What      string  // a plural noun for the observations, such as "fsyncs" or "samples"
 	Problem   string  // why there is no value
 }
 

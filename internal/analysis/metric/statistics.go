@@ -47,7 +47,7 @@ var Statistics = []Statistic{
 	{"increase(SERIES)", "increase, summed over the nodes", "increase(io.write_bytes)", "< 1GiB"},
 }
 
-// Statistics of operations and events, other than percentiles.
+// These are the names of the statistics of operations and events, other than percentiles. [Statistics] describes each.
 const (
 	Mean          = "mean"
 	TrimmedMean   = "trimmed_mean"
@@ -62,7 +62,8 @@ const (
 	Recover       = "time_to_recover"
 )
 
-// Statistics of a series, other than percentiles, [Max] and [Mean].
+// These are the names of the statistics of a telemetry series, other than percentiles, [Max] and [Mean]. [Statistics]
+// describes each.
 const (
 	Min      = "min"
 	Last     = "last"
@@ -72,7 +73,7 @@ const (
 )
 
 var (
-	// Any other percentile is a valid latency statistic too.
+	// latencyStatistics lists the common latency statistics. Any other percentile is valid too.
 	latencyStatistics    = []string{"p50", "p95", "p99", "p99.9", "median", Mean, TrimmedMean, Max}
 	outcomeStatistics    = []string{Errors, Unknown, Fails, Aborts, Redeliveries}
 	seriesOnlyStatistics = []string{Min, Last, RateOf, Increase}

@@ -6,18 +6,20 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Use is a purpose for which only some queries are suitable. Expectations and ordinary sweeps accept every query.
+// A Use is a purpose for which only some queries are suitable. Expectations and ordinary sweeps accept every query, so
+// they have no such value.
 type Use int
 
 // Values of [Use].
 const (
-	ForGate          Use = iota + 1 // a regression gate of compare --gate
-	ForRanking                      // the metric of whatif --metric
-	ForSharedCluster                // a sweep whose trials share one cluster (the standing or stairs option)
+	ForGate    Use = iota + 1 // the query is a regression limit, given to compare --gate
+	ForRanking                // the query is the metric by which whatif ranks, given with --metric
+	// the query is measured by a sweep whose trials share one cluster (option standing or stairs)
+	ForSharedCluster
 )
 
-// Refusal returns the reason why a command cannot use the query with a load, including the remedy, or "" if it can.
-// Commands apply no further restrictions of their own.
+// Refusal returns the reason why the query is not suitable for a use with the given load, including the remedy. It
+// returns "" if the query is suitable. Commands apply no further restrictions of their own.
 func (q Query) Refusal(use Use, load plan.Load) string {
 	otherPhase := q.Period.Place == InPhase && q.Period.Name != "baseline"
 	switch {
@@ -43,7 +45,8 @@ func (q Query) Refusal(use Use, load plan.Load) string {
 	return ""
 }
 
-// Usable returns the first reason why a command cannot use the query on a plan, or nil.
+// Usable returns an error with the first reason why the query is not suitable for a use or cannot be measured in a
+// plan, or nil if there is no such reason.
 func (q Query) Usable(use Use, p *plan.Plan) error {
 	if why := q.Refusal(use, p.Load); why != "" {
 		return errors.New(why)
