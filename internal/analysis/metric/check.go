@@ -81,53 +81,53 @@ var (
 	nodeScenarioFields = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream"}
 )
 
-// A validation collects the problems of one query.
-type validation struct {
+// A queryValidator collects the problems of one query.
+type queryValidator struct {
 	Scope
 	problems []Problem
 }
 
-func (v *validation) add(word, msg, hint string, fields ...string) {
+func (v *queryValidator) addProblem(word, msg, hint string, fields ...string) {
 	v.problems = append(v.problems, Problem{Word: word, Msg: msg, Hint: hint, Fields: fields})
 }
 
-// addSelector records err as a problem if it is a [*selector.Error].
-func (v *validation) addSelector(word string, err error) {
+// addSelectorError records err as a problem if it is a [*selector.Error].
+func (v *queryValidator) addSelectorError(word string, err error) {
 	if e, ok := errors.AsType[*selector.Error](err); ok {
 		v.problems = append(v.problems, Problem{word, e.Msg, e.Hint, nodeScenarioFields, e.Suggestion})
 	}
 }
 
 // requirePhase records a problem if the scenario lacks a phase. consequence is appended to the message.
-func (v *validation) requirePhase(phase, word, consequence string) {
+func (v *queryValidator) requirePhase(phase, word, consequence string) {
 	if field := "timeline." + phase; !slices.Contains(v.Phases, phase) {
-		v.add(word, field+" is 0s"+consequence, "", field)
+		v.addProblem(word, field+" is 0s"+consequence, "", field)
 	}
 }
 
 // Check returns the reasons why the query cannot be measured in a scope.
 func (q Query) Check(s Scope) []Problem {
-	v := validation{Scope: s}
+	v := queryValidator{Scope: s}
 	v.checkPeriod(q)
 	v.checkOperations(q.Metric)
 	v.checkSeries(q.Series)
-	v.checkReported(q)
+	v.checkTargetReportsData(q)
 	return v.problems
 }
 
 // CheckRatio returns the reasons why the query cannot be divided by its value in a reference phase. It returns nil if
 // phase is "".
 func (q Query) CheckRatio(phase string, s Scope) []Problem {
-	v := validation{Scope: s}
+	v := queryValidator{Scope: s}
 	switch {
 	case phase == "baseline" && q.Period == Phase(phase):
-		v.add("", "this compares the baseline with itself", "")
+		v.addProblem("", "this compares the baseline with itself", "")
 	case phase == "baseline":
 		v.requirePhase(phase, "", ", but this compares with the baseline")
 	case phase == "fault" && q.Period == Phase(phase):
-		v.add("", "this compares the fault phase with itself", "")
+		v.addProblem("", "this compares the fault phase with itself", "")
 	case phase == "fault" && len(s.Entries) == 0:
-		v.add("", "this compares with the fault phase, but the timeline has no fault", "", entryScenarioFields...)
+		v.addProblem("", "this compares with the fault phase, but the timeline has no fault", "", entryScenarioFields...)
 	}
 	return v.problems
 }
@@ -158,25 +158,25 @@ func (c Condition) constantOutcomeReason() string {
 	return ""
 }
 
-func (v *validation) checkPeriod(q Query) {
+func (v *queryValidator) checkPeriod(q Query) {
 	name := q.Entry()
 	named := func(e Entry) bool { return name == e.ID || name == e.Kind || name == e.Name }
 	if name != "" && !slices.ContainsFunc(v.Entries, named) {
-		v.add(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name), entryScenarioFields...)
+		v.addProblem(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name), entryScenarioFields...)
 	}
 	switch phase := q.Period.Name; {
 	case q.Name == Recover:
 		v.requirePhase("baseline", "", ", but this compares with the baseline")
 		v.requirePhase("recovery", "", ", so recovery cannot be measured")
 	case q.FromHeal() && name == "" && len(v.Entries) == 0:
-		v.add("", CatchUp+" counts from a heal, but the timeline has no fault", "", entryScenarioFields...)
+		v.addProblem("", CatchUp+" counts from a heal, but the timeline has no fault", "", entryScenarioFields...)
 	case q.FromHeal() && !v.Repeats:
 		v.requirePhase("recovery", "", ", so catching up cannot be measured")
 	case q.Period.Place != InPhase || phase == "run":
 	case phase != "fixed":
 		v.requirePhase(phase, phase, "")
 	case !slices.Contains(v.Phases, phase):
-		v.add(phase, "the timeline has no fixes", "", "timeline.fixes")
+		v.addProblem(phase, "the timeline has no fixes", "", "timeline.fixes")
 	}
 }
 
@@ -198,22 +198,22 @@ func (s Scope) entriesHint(word string) string {
 	return "the timeline has " + strings.Join(listed, ", ")
 }
 
-func (v *validation) checkOperations(m Metric) {
+func (v *queryValidator) checkOperations(m Metric) {
 	lacks := m.Op != "" && m.Op != All && !slices.Contains(v.Ops, m.Op)
 	switch {
 	case !v.Load.Adjustable && (lacks || (m.Op != "" && m.Shard != "")):
-		v.add("", "the requests of workload.command have no kinds or shards", "write "+m.Name+" alone")
+		v.addProblem("", "the requests of workload.command have no kinds or shards", "write "+m.Name+" alone")
 	case lacks:
-		v.add("("+m.Op, "the workload has no "+m.Op, "name "+OneOf(v.Ops), "workload", "timeline.load")
+		v.addProblem("("+m.Op, "the workload has no "+m.Op, "name "+OneOf(v.Ops), "workload", "timeline.load")
 	case m.Shard == "":
 	case m.Op != "" && !v.Load.Keyed:
-		v.add("shard "+m.Shard, "the workload's requests have no shards", "remove of shard "+m.Shard)
+		v.addProblem("shard "+m.Shard, "the workload's requests have no shards", "remove of shard "+m.Shard)
 	default:
-		v.addSelector("shard "+m.Shard, v.Cluster.CheckShard(m.Shard))
+		v.addSelectorError("shard "+m.Shard, v.Cluster.CheckShard(m.Shard))
 	}
 }
 
-func (v *validation) checkSeries(s Series) {
+func (v *queryValidator) checkSeries(s Series) {
 	if s.Source == run.PrometheusSource && !v.Target.Scrapes() {
 		name, _, _ := strings.Cut(strings.ToLower(s.Text), "{")
 		p := Problem{Word: name, Msg: fmt.Sprintf("unknown series %q", name), Fields: []string{"target"}}
@@ -229,12 +229,12 @@ func (v *validation) checkSeries(s Series) {
 	}
 	nodes := selector.Parse(s.Nodes)
 	if err := nodes.Check(v.Cluster, selector.Client); err != nil {
-		v.addSelector(s.Nodes, err)
+		v.addSelectorError(s.Nodes, err)
 		return
 	}
 	for _, w := range nodes.Words {
 		if w.Kind == selector.Drawn || w.Name == selector.OneFollower || w.Of != "" {
-			v.add(w.Text, w.Text+" cannot select telemetry", "write nodes, a group, leader or followers")
+			v.addProblem(w.Text, w.Text+" cannot select telemetry", "write nodes, a group, leader or followers")
 		}
 	}
 }

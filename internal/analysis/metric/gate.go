@@ -40,15 +40,15 @@ func ParseGate(text string, ops ...string) (g Gate, err error) {
 		if w.Text != "" {
 			w = Word{strings.TrimSpace(p.textFrom(w)), w.start, p.words[len(p.words)-1].end}
 		}
-		_, example := g.differenceForm()
+		_, example := g.absoluteDifferenceForm()
 		return g, p.Wrong(w, "a change from a to b, as in +10% or "+example)
 	}
 	return g, nil
 }
 
-// differenceForm returns the form of an absolute difference in the query's unit, and an example of a limit. The form is
+// absoluteDifferenceForm returns the form of an absolute difference in the query's unit, and an example of a limit. The form is
 // "" if the query accepts only a percentage.
-func (q Query) differenceForm() (Form, string) {
+func (q Query) absoluteDifferenceForm() (Form, string) {
 	switch unit := q.Unit(); {
 	case q.IsOutcome() || unit == "%":
 		return "", "-5%"
@@ -74,7 +74,7 @@ func (g *Gate) setLimit(text string) bool {
 		g.Limit = v
 		return err == nil && v > -100 && v <= 1e6
 	}
-	form, _ := g.differenceForm()
+	form, _ := g.absoluteDifferenceForm()
 	l, err := parseLimit(form, text[1:])
 	if form == "" || err != nil {
 		return false

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestParseGate(t *testing.T) {
+func TestParseGateRoundTripsValidLimitsAndRejectsInvalidOnes(t *testing.T) {
 	for _, text := range []string{
 		"p50(put) during f1 < +10%", "service p99 in baseline < +50%", "throughput > -5%",
 		"trimmed_mean(get) during disk.delay < +0.5%", "errors in recovery < +1%",
@@ -35,7 +35,7 @@ func TestParseGate(t *testing.T) {
 	}
 }
 
-func TestGateLimitHasTheSignAndSizeThatWereWritten(t *testing.T) {
+func TestParseGateKeepsSignAndMagnitudeOfLimit(t *testing.T) {
 	for text, want := range map[string]float64{
 		"p50 < +10%":                   10,
 		"throughput > -5%":             -5,

@@ -28,7 +28,7 @@ func (m Metric) measureLatency(src Source, policy Policy, spans []Span, periodTe
 		v, n = mean(latencies)
 	}
 	if n < need {
-		return m.tooFewOperations(n, need, periodText)
+		return m.tooFewOpsMeasurement(n, need, periodText)
 	}
 	if !policy.Exact {
 		v = math.Round(v)

@@ -64,8 +64,8 @@ func (m Measurement) Share() Measurement {
 	return m
 }
 
-// noValue returns a measurement that has no value, with the reason.
-func noValue(reason run.Reason, format string, a ...any) Measurement {
+// newMeasurementWithoutValue returns a measurement that has no value, with the reason.
+func newMeasurementWithoutValue(reason run.Reason, format string, a ...any) Measurement {
 	return Measurement{Reason: reason, Problem: fmt.Sprintf(format, a...)}
 }
 
@@ -73,13 +73,13 @@ func noValue(reason run.Reason, format string, a ...any) Measurement {
 func (q Query) Measure(src Source, policy Policy) Measurement {
 	exempt := policy.UnverifiedRun && q.Period == Phase("run")
 	if reason, why := q.Unproven(src); why != "" && !exempt {
-		return noValue(reason, "%s", why)
+		return newMeasurementWithoutValue(reason, "%s", why)
 	}
 	switch {
 	case q.Name == Recover:
 		return q.measureRecovery(src)
 	case q.IsSeries() && src.Series == nil:
-		return noValue(run.TooLittle, "the run's telemetry was not read")
+		return newMeasurementWithoutValue(run.TooLittle, "the run's telemetry was not read")
 	case q.Series.Stat == CatchUp:
 		return q.measureCatchUp(src)
 	}
@@ -88,11 +88,11 @@ func (q Query) Measure(src Source, policy Policy) Measurement {
 	case q.Op == "" || spans == nil:
 	case q.IsLatency() && q.Name != Mean:
 		if !src.Load.PerRequest {
-			return noValue(run.NoPercentiles,
+			return newMeasurementWithoutValue(run.NoPercentiles,
 				"%s is unknown: the load tool prints only the mean latency of each interval", q.Name)
 		}
 	case Total(spans) < src.Interval*19/10:
-		return noValue(run.NoPercentiles, "the load tool prints a summary every %s, too seldom for the %s %s",
+		return newMeasurementWithoutValue(run.NoPercentiles, "the load tool prints a summary every %s, too seldom for the %s %s",
 			quantity.Time(src.Interval), quantity.Time(Total(spans)), periodText)
 	}
 	return q.Over(src, policy, spans, periodText)
@@ -103,7 +103,7 @@ func (q Query) Measure(src Source, policy Policy) Measurement {
 func (q Query) Over(src Source, policy Policy, spans []Span, periodText string) Measurement {
 	switch {
 	case Total(spans) == 0:
-		return noValue(run.TooLittle, "the run has no such period (%s)", periodText)
+		return newMeasurementWithoutValue(run.TooLittle, "the run has no such period (%s)", periodText)
 	case q.IsSeries():
 		return q.measureSeries(src, spans, periodText)
 	case q.IsLatency():
@@ -112,13 +112,13 @@ func (q Query) Over(src Source, policy Policy, spans []Span, periodText string) 
 		return q.measureThroughput(src, policy, spans, periodText)
 	case q.Name == LeaderChanges:
 		v := float64(src.LeaderChanges(q.Shard, spans))
-		return Measurement{Value: v, Text: plural(v, "leader change") + q.shardSuffix() + " " + periodText}
+		return Measurement{Value: v, Text: formatCount(v, "leader change") + q.shardSuffix() + " " + periodText}
 	}
 	return q.countOutcomes(src, policy, spans, periodText)
 }
 
-func (m Metric) tooFewOperations(n, need int64, periodText string) Measurement {
-	out := noValue(run.TooLittle, "only %s %s; %s needs %d", m.Operations(n), periodText, m.Name, need)
+func (m Metric) tooFewOpsMeasurement(n, need int64, periodText string) Measurement {
+	out := newMeasurementWithoutValue(run.TooLittle, "only %s %s; %s needs %d", m.Operations(n), periodText, m.Name, need)
 	out.N = n
 	out.TooFew = true
 	return out
@@ -131,12 +131,12 @@ func (m Metric) measureThroughput(src Source, policy Policy, spans []Span, perio
 		length = src.Length(spans)
 	}
 	if length <= 0 {
-		return noValue(run.TooLittle, "no measurable time %s", periodText)
+		return newMeasurementWithoutValue(run.TooLittle, "no measurable time %s", periodText)
 	}
 	// Skip this check for a load tool, which schedules no operations while it waits for replies.
 	if policy.Due > 0 && src.Load.Adjustable {
 		if due := src.Count(m.Ops(), spans).All(); due < policy.Due {
-			return noValue(run.TooLittle, "only %s due %s", m.Operations(due), periodText)
+			return newMeasurementWithoutValue(run.TooLittle, "only %s due %s", m.Operations(due), periodText)
 		}
 	}
 	n := src.Completed(m.Ops(), spans)
@@ -148,10 +148,10 @@ func (m Metric) measureThroughput(src Source, policy Policy, spans []Span, perio
 func (m Metric) countOutcomes(src Source, policy Policy, spans []Span, periodText string) Measurement {
 	c := src.Count(m.Ops(), spans)
 	if c.All() < policy.Outcomes {
-		return m.tooFewOperations(c.All(), policy.Outcomes, periodText)
+		return m.tooFewOpsMeasurement(c.All(), policy.Outcomes, periodText)
 	}
 	if c.All() == 0 {
-		return noValue(run.TooLittle, "no %soperation%s was due %s", opPrefix(m.Op), m.shardSuffix(), periodText)
+		return newMeasurementWithoutValue(run.TooLittle, "no %soperation%s was due %s", opPrefix(m.Op), m.shardSuffix(), periodText)
 	}
 	out := Measurement{N: c.All()}
 	var noun string
@@ -173,7 +173,7 @@ func (m Metric) countOutcomes(src Source, policy Policy, spans []Span, periodTex
 		out.Queued = float64(c.Queued)
 		noun = "error"
 	}
-	out.Text = fmt.Sprintf("%s of %d operations%s %s", plural(out.Value, noun), c.All(), m.shardSuffix(), periodText)
+	out.Text = fmt.Sprintf("%s of %d operations%s %s", formatCount(out.Value, noun), c.All(), m.shardSuffix(), periodText)
 	if m.Name == Errors && c.Late > 0 {
 		out.Text += fmt.Sprintf(" (%d answered after the timeout)", c.Late)
 	}
@@ -184,7 +184,7 @@ func (m Metric) countOutcomes(src Source, policy Policy, spans []Span, periodTex
 // the clients recovered.
 func (q Query) measureRecovery(src Source) Measurement {
 	if _, ok := src.Phase("baseline"); !ok {
-		return noValue(run.TooLittle, "the run has no baseline to measure recovery against")
+		return newMeasurementWithoutValue(run.TooLittle, "the run has no baseline to measure recovery against")
 	}
 	whole, _ := src.Phase("run")
 	// faults is not empty, because Measure has already rejected a query whose fault does not exist.
@@ -193,7 +193,7 @@ func (q Query) measureRecovery(src Source) Measurement {
 	if i := slices.IndexFunc(faults, func(f Fault) bool { return f.Recovery < 0 }); i >= 0 {
 		left := max(0, whole.End-src.faultEnd(faults[i]))
 		if left < src.RecoveryShown {
-			out = noValue(run.TooLittle, "the run ended %s after the heal, and confirming a recovery takes %s: "+
+			out = newMeasurementWithoutValue(run.TooLittle, "the run ended %s after the heal, and confirming a recovery takes %s: "+
 				"lengthen timeline.recovery", quantity.Time(left), quantity.Time(src.RecoveryShown))
 		}
 		out.Value = float64(max(left-src.RecoveryShown, 0))
@@ -216,9 +216,9 @@ func (q Query) measureRecovery(src Source) Measurement {
 func (q Query) measureCatchUp(src Source) Measurement {
 	r := src.CatchUp(q.Series, slices.DeleteFunc(q.Faults(src), func(f Fault) bool { return f.End <= 0 }))
 	if r.Problem != "" {
-		return noValue(run.TooLittle, "%s", r.Problem)
+		return newMeasurementWithoutValue(run.TooLittle, "%s", r.Problem)
 	}
-	out := r.measurement(1)
+	out := r.toMeasurement(1)
 	out.Text = fmt.Sprintf("%s on %s", Show(r.Value, "ns"), r.Of)
 	if out.AtLeast {
 		out.Text = fmt.Sprintf("unknown: %s was still behind the leader %s after the heal", r.Of, Show(r.Value, "ns"))
@@ -232,10 +232,10 @@ func (q Query) measureSeries(src Source, spans []Span, periodText string) Measur
 		r.Problem = cmp.Or(r.Problem, "its value is not finite")
 	}
 	if r.Problem != "" {
-		return noValue(run.TooLittle, "no data for %s %s: %s", q.Series, periodText, r.Problem)
+		return newMeasurementWithoutValue(run.TooLittle, "no data for %s %s: %s", q.Series, periodText, r.Problem)
 	}
 	scale, unit := q.Series.scaleAndUnit()
-	out := r.measurement(scale)
+	out := r.toMeasurement(scale)
 	value := Show(out.Value, unit)
 	if r.Of != "" {
 		value += " on " + r.Of
@@ -244,8 +244,8 @@ func (q Query) measureSeries(src Source, spans []Span, periodText string) Measur
 	return out
 }
 
-// measurement converts r to a Measurement, multiplying its value and bounds by scale.
-func (r Reading) measurement(scale float64) Measurement {
+// toMeasurement converts r to a Measurement, multiplying its value and bounds by scale.
+func (r Reading) toMeasurement(scale float64) Measurement {
 	out := Measurement{Value: r.Value * scale, N: r.N, AtLeast: math.IsInf(r.High, 1)}
 	if r.Low == r.High {
 		return out

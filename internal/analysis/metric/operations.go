@@ -33,9 +33,9 @@ func builtinOps() (names []string) {
 	return names
 }
 
-// opNamed returns the name of the operation that text refers to, ignoring case, or "" if there is none. It also accepts
+// lookupOpName returns the name of the operation that text refers to, ignoring case, or "" if there is none. It also accepts
 // the operations of other workloads, so that [Query.Check] can report that this workload lacks them.
-func (p *Parser) opNamed(text string) string {
+func (p *Parser) lookupOpName(text string) string {
 	for _, name := range slices.Concat(p.ops, builtinOps(), []string{All, string(history.ToolRequest)}) {
 		if strings.EqualFold(name, text) {
 			return name
@@ -47,7 +47,7 @@ func (p *Parser) opNamed(text string) string {
 // parseOp parses the operation name that is the argument of a statistic.
 func (p *Parser) parseOp(statistic string) (string, error) {
 	w := p.Take()
-	if name := p.opNamed(w.Text); name != "" {
+	if name := p.lookupOpName(w.Text); name != "" {
 		return name, nil
 	}
 	known := p.ops
@@ -55,7 +55,7 @@ func (p *Parser) parseOp(statistic string) (string, error) {
 		known = builtinOps()
 	}
 	known = append(slices.Clip(known), All)
-	return "", p.wrongWithHint(w, OneOf(known), opHint(statistic, w.Text, known))
+	return "", p.unexpectedWordErrorWithHint(w, OneOf(known), opHint(statistic, w.Text, known))
 }
 
 // opHint suggests the known operation that is most similar to text, or returns "".

@@ -27,7 +27,7 @@ func (p *Parser) AtQuery() bool {
 }
 
 func looksLikeSeries(name string) bool {
-	return name == Fsync || builtinSeries(name) != nil || strings.Count(name, "_") > 3
+	return name == Fsync || findBuiltinSeries(name) != nil || strings.Count(name, "_") > 3
 }
 
 // parseQuery parses a query. follow lists the words that may come after it.
@@ -88,8 +88,8 @@ func isEntryName(word string) bool {
 func (p *Parser) parseMetric() (Metric, error) {
 	var m Metric
 	prefix := p.Peek()
-	hasPrefix := p.Accept("service", "response", firstAnswer)
-	m.Answer = hasPrefix && prefix.Text == firstAnswer
+	hasPrefix := p.Accept("service", "response", firstAnswerKeyword)
+	m.Answer = hasPrefix && prefix.Text == firstAnswerKeyword
 	m.Service = m.Answer || (hasPrefix && prefix.Text == "service")
 	w := p.Take()
 	m.Name = canonicalName(w.Text)

@@ -126,7 +126,7 @@ func joinNonEmpty(words ...string) string {
 func (m Metric) String() string {
 	var b strings.Builder
 	if m.Answer {
-		b.WriteString(firstAnswer + " ")
+		b.WriteString(firstAnswerKeyword + " ")
 	} else if m.Service {
 		b.WriteString("service ")
 	}

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
-func testPlan() *plan.Plan {
+func newTestPlan() *plan.Plan {
 	return &plan.Plan{
 		Target: plan.Target{Kind: "kvserver", Nodes: 3},
 		Load:   plan.Load{Mix: []plan.Share{{Kind: "put", P: 1}}, Entries: []plan.LoadEntry{{ID: "l1", Name: "burst"}}},
@@ -22,7 +22,7 @@ func testPlan() *plan.Plan {
 	}
 }
 
-func TestEveryStatisticParsesAsConditionGateAndPrecision(t *testing.T) {
+func TestEveryStatisticParsesWithAbsoluteRelativeAndPrecisionSuffix(t *testing.T) {
 	listed := map[string]bool{"response": true}
 	for _, s := range Statistics {
 		q, err := Parse(s.Example)
@@ -32,7 +32,7 @@ func TestEveryStatisticParsesAsConditionGateAndPrecision(t *testing.T) {
 		if err := errors.Join(err, err1, err2, err3); err != nil || c.Query != q || g.Query != q || p.Query != q {
 			t.Errorf("%s: %v, %v, %v: %v", s.Example, c, g, p, err)
 		}
-		if problems := c.Check(ScopeOf(testPlan())); problems != nil {
+		if problems := c.Check(ScopeOf(newTestPlan())); problems != nil {
 			t.Errorf("%s: %v", c, problems)
 		}
 		listed[strings.FieldsFunc(s.Example, endsWord)[0]] = true
@@ -44,7 +44,7 @@ func TestEveryStatisticParsesAsConditionGateAndPrecision(t *testing.T) {
 	}
 }
 
-func TestQueryUsable(t *testing.T) {
+func TestQueryIsRejectedIfPlanOrCommandCannotMeasureIt(t *testing.T) {
 	asIs := func(*plan.Plan) {}
 	redis := func(p *plan.Plan) { p.Target.Kind = "redis" }
 	exec := func(p *plan.Plan) { p.Target = plan.Target{Kind: plan.ExecKind, Nodes: 3, Program: &plan.Program{}} }
@@ -85,7 +85,7 @@ func TestQueryUsable(t *testing.T) {
 		{"p50 in recovery", ForSharedCluster, asIs, "remove standing"},
 		{"time_to_recover(f1)", ForRanking, asIs, "no heal"},
 	} {
-		p := testPlan()
+		p := newTestPlan()
 		tt.change(p)
 		q, err := Parse(tt.text, Operations(p.Load)...)
 		if err != nil {
@@ -97,17 +97,17 @@ func TestQueryUsable(t *testing.T) {
 	}
 }
 
-func TestEveryRuntimeSeriesIsReportedBySomeStore(t *testing.T) {
-	stores := slices.Collect(maps.Keys(reporters))
+func TestEveryRuntimeMetricIsReportedBySomeBuiltinStore(t *testing.T) {
+	stores := slices.Collect(maps.Keys(reportedMetricsByStore))
 	for _, m := range run.AllMetrics() {
-		has := func(store string) bool { return mayReport(store, strings.ReplaceAll(m.Names()[0], "#", "1")) }
+		has := func(store string) bool { return mayReportSeries(store, strings.ReplaceAll(m.Names()[0], "#", "1")) }
 		if m.Source == run.RuntimeSource && !slices.ContainsFunc(stores, has) {
 			t.Errorf("no row of reporters has %s (%s)", m.Name, m.Doc)
 		}
 	}
 }
 
-func TestUnconfirmedRecoveryGivesLowerBoundOrNoValue(t *testing.T) {
+func TestTimeToRecoverIsLowerBoundOrMissingIfRunEndsFirst(t *testing.T) {
 	fault := run.Fault{ID: "f1", Bit: run.BitYes, Healed: run.HealedYes, Start: 1e9, End: 2e9, Recovery: -1}
 	src := Source{
 		Phases:        []run.Phase{{Name: "baseline", End: 1e9}, {Name: "recovery", Start: 2e9, End: 5e9}},
@@ -124,7 +124,7 @@ func TestUnconfirmedRecoveryGivesLowerBoundOrNoValue(t *testing.T) {
 	}
 }
 
-func TestLatencyStatistics(t *testing.T) {
+func TestLatencyStatisticsAreComputedOnlyWithEnoughOperations(t *testing.T) {
 	var latencies []int64
 	for i := range int64(100) {
 		latencies = append(latencies, 2*(i+1))

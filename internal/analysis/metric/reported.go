@@ -8,18 +8,18 @@ import (
 	"brownout/internal/run"
 )
 
-// A reporter describes which runtime metrics a built-in store reports.
-type reporter struct {
+// A reportedMetrics describes which runtime metrics a built-in store reports.
+type reportedMetrics struct {
 	// docPrefixes selects the store's own series from [run.Metrics] by the text before ": " in their descriptions. The
 	// prefix "" selects the descriptions that have no prefix.
-	labels []string
-	shared []string // names of kvserver series that this store also reports
+	docPrefixes        []string
+	sharedWithKVServer []string // names of kvserver series that this store also reports
 }
 
-// reporters maps each built-in store to the runtime metrics that it reports. Any other target is assumed to be able to
+// reportedMetricsByStore maps each built-in store to the runtime metrics that it reports. Any other target is assumed to be able to
 // report any metric.
-var reporters = map[string]reporter{
-	"kvserver": {labels: []string{""}},
+var reportedMetricsByStore = map[string]reportedMetrics{
+	"kvserver": {docPrefixes: []string{""}},
 	"nats":     {},
 	"redis":    {[]string{"Redis"}, []string{run.KVClients, run.KVCommands, run.KVFailures}},
 	"etcd": {[]string{"etcd"}, []string{
@@ -33,10 +33,10 @@ var reporters = map[string]reporter{
 	}},
 }
 
-// mayReport reports whether a store may have the named runtime series. It returns false only if the store is known to
+// mayReportSeries reports whether a store may have the named runtime series. It returns false only if the store is known to
 // lack the series.
-func mayReport(store, name string) bool {
-	r, known := reporters[store]
+func mayReportSeries(store, name string) bool {
+	r, known := reportedMetricsByStore[store]
 	return !known || name == run.ReadingsFailed || slices.ContainsFunc(run.AllMetrics(), func(m run.Metric) bool {
 		label, _, labelled := strings.Cut(m.Doc, ": ")
 		if !labelled {
@@ -44,37 +44,37 @@ func mayReport(store, name string) bool {
 		}
 		row, _ := run.MetricNamed(run.RuntimeSource, name) // several metrics may share the name
 		named := m == row || (m.Source == run.RuntimeSource && slices.Contains(m.Names(), name))
-		return named && (slices.Contains(r.labels, label) || slices.Contains(r.shared, m.Name))
+		return named && (slices.Contains(r.docPrefixes, label) || slices.Contains(r.sharedWithKVServer, m.Name))
 	})
 }
 
-// storesOf returns the kinds of built-in store in a target, whose state brownout knows how to query. A node group
+// builtinStoresOf returns the kinds of built-in store in a target, whose state brownout knows how to query. A node group
 // counts as such a store if either its kind or its client protocol is built in.
-func storesOf(t plan.Target) (stores []string) {
+func builtinStoresOf(t plan.Target) (stores []string) {
 	for _, g := range t.NodeGroups() {
 		if groupTarget := t.Of(g); groupTarget.Program == nil {
 			stores = append(stores, groupTarget.Kind)
-		} else if _, builtin := reporters[strings.Join(groupTarget.Program.Client, " ")]; builtin {
+		} else if _, builtin := reportedMetricsByStore[strings.Join(groupTarget.Program.Client, " ")]; builtin {
 			stores = append(stores, groupTarget.Program.Client[0])
 		}
 	}
 	return stores
 }
 
-// checkReported records a problem if the target never reports the data that the query needs.
-func (v *validation) checkReported(q Query) {
+// checkTargetReportsData records a problem if the target never reports the data that the query needs.
+func (v *queryValidator) checkTargetReportsData(q Query) {
 	const scrape = "name a series of the kernel, such as memory, or one of the program's own with target.metrics"
-	stores := storesOf(v.Target)
-	has := func(store string) bool { return mayReport(store, q.Series.Name) }
+	stores := builtinStoresOf(v.Target)
+	has := func(store string) bool { return mayReportSeries(store, q.Series.Name) }
 	switch source := q.Series.Source; {
 	case source == run.ReplicationSource && stores == nil:
-		v.add("", q.Subject()+" needs replication positions, which this program does not report", scrape, "target")
+		v.addProblem("", q.Subject()+" needs replication positions, which this program does not report", scrape, "target")
 	case source == run.RuntimeSource && !slices.ContainsFunc(stores, has):
-		v.add(q.Series.Text, "this target does not report "+q.Series.Text, scrape, "target")
+		v.addProblem(q.Series.Text, "this target does not report "+q.Series.Text, scrape, "target")
 	case source == run.DiskSource && v.Target.Disk == plan.DiskPlain:
-		v.add(q.Series.Text, "only slowfs reports "+q.Series.Text, "set target.disk: slowfs")
+		v.addProblem(q.Series.Text, "only slowfs reports "+q.Series.Text, "set target.disk: slowfs")
 	case q.Name == LeaderChanges && !v.Cluster.Nodes.HasLeader() && len(v.Cluster.Nodes.Replicas()) > 1:
-		v.add("", q.Subject()+" needs a leader, and brownout cannot determine this program's",
+		v.addProblem("", q.Subject()+" needs a leader, and brownout cannot determine this program's",
 			"set target.leader", "target")
 	}
 }

@@ -147,8 +147,8 @@ func (p *Parser) Wrong(w Word, expected string, known ...string) error {
 	return e
 }
 
-// wrongWithHint is like [Parser.Wrong], but uses the given hint.
-func (p *Parser) wrongWithHint(w Word, expected, hint string) error {
+// unexpectedWordErrorWithHint is like [Parser.Wrong], but uses the given hint.
+func (p *Parser) unexpectedWordErrorWithHint(w Word, expected, hint string) error {
 	e := p.Wrong(w, expected).(*Error)
 	e.Hint = hint
 	e.Suggestion = nearest.Suggestion{}

@@ -65,9 +65,9 @@ var seriesNames = sync.OnceValue(func() []string {
 	return slices.Compact(names)
 })
 
-// builtinSeries returns the built-in series that a word can refer to. The word may omit the source prefix and the unit
+// findBuiltinSeries returns the built-in series that a word can refer to. The word may omit the source prefix and the unit
 // suffix.
-func builtinSeries(word string) (found []run.Metric) {
+func findBuiltinSeries(word string) (found []run.Metric) {
 	source, name, qualified := strings.Cut(word, ".")
 	if !qualified {
 		name = word
@@ -106,7 +106,7 @@ func (p *Parser) isTelemetryQuery() bool {
 		return false
 	}
 	name := p.words[2].Text
-	if p.opNamed(name) != "" {
+	if p.lookupOpName(name) != "" {
 		return false
 	}
 	// A name that resembles an operation counts as a series only if it parses as a series. For example, the error for
@@ -116,7 +116,7 @@ func (p *Parser) isTelemetryQuery() bool {
 		lookahead.next = 2
 		return lookahead.parseSeriesName(&Series{Stat: stat}) == nil
 	}
-	return strings.ContainsAny(name, "_:.{") || builtinSeries(name) != nil || name == RateOf ||
+	return strings.ContainsAny(name, "_:.{") || findBuiltinSeries(name) != nil || name == RateOf ||
 		nearest.Word(name, append(SeriesNames(), "memory")) != ""
 }
 
@@ -197,7 +197,7 @@ func (p *Parser) parseSeriesName(s *Series) error {
 	extreme := s.Stat == Max || s.Stat == Min
 	needsGauge := (percentile && !extreme) || s.Stat == Mean
 	change := s.Stat == RateOf || s.Stat == Increase
-	switch builtin := builtinSeries(w.Text); {
+	switch builtin := findBuiltinSeries(w.Text); {
 	case w.Text == Fsync && (change || s.Stat == Last):
 		return p.Invalid(w, w, "fsync is a latency; for the number of fsyncs, write "+s.Stat+"(device.fsync_count)")
 	case w.Text == Fsync:
@@ -206,7 +206,7 @@ func (p *Parser) parseSeriesName(s *Series) error {
 		s.Unit = run.Nanoseconds
 	case w.Text == RateOf:
 		return p.Invalid(w, w, "statistics cannot be nested; write rate(SERIES) with a period")
-	case builtin == nil && p.opNamed(w.Text) != "":
+	case builtin == nil && p.lookupOpName(w.Text) != "":
 		return p.Invalid(w, w, fmt.Sprintf("%s applies to telemetry; for an operation, write throughput(%s) or a "+
 			"percentile such as p50(%[2]s)", s.Stat, w.Text))
 	case len(builtin) > 1:

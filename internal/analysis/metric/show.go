@@ -23,7 +23,7 @@ func Show(v float64, unit string) string {
 	return quantity.Digits(v) + map[string]string{"%": " %", "x": "x", "per_s": "/s"}[unit]
 }
 
-func plural(n float64, noun string) string {
+func formatCount(n float64, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
@@ -34,7 +34,7 @@ func formatNumber(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64)
 
 // Operations formats a count of the metric's operations, such as "3 put operations of shard 1".
 func (m Metric) Operations(n int64) string {
-	return plural(float64(n), opPrefix(m.Op)+"operation") + m.shardSuffix()
+	return formatCount(float64(n), opPrefix(m.Op)+"operation") + m.shardSuffix()
 }
 
 func opPrefix(op string) string {

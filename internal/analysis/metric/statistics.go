@@ -23,8 +23,8 @@ var Statistics = []Statistic{
 	{"pNN", "any percentile of latency, from the due time; median is p50", "p95", "< 20ms"},
 	{"service pNN", "latency from the send time; also with mean, trimmed_mean and max", "service p50", "< 20ms"},
 	{
-		firstAnswer + " pNN", "time from the send to the first reply or error, or else to the timeout",
-		firstAnswer + " p99", "< 500ms",
+		firstAnswerKeyword + " pNN", "time from the send to the first reply or error, or else to the timeout",
+		firstAnswerKeyword + " p99", "< 500ms",
 	},
 	{Mean, "arithmetic mean of latency", "mean", "< 3x baseline"},
 	{TrimmedMean, "mean latency without the slowest 5 %", "trimmed_mean", "< 20ms"},
@@ -79,12 +79,12 @@ var (
 	seriesOnlyStatistics = []string{Min, Last, RateOf, Increase}
 )
 
-// firstAnswer is the keyword that makes a latency statistic measure the time to a request's first reply.
-const firstAnswer = "first_answer"
+// firstAnswerKeyword is the keyword that makes a latency statistic measure the time to a request's first reply.
+const firstAnswerKeyword = "first_answer"
 
 // FirstWords returns the words that a query can begin with.
 func FirstWords() []string {
-	others := []string{LeaderChanges, Recover, CatchUp, "service", "response", firstAnswer}
+	others := []string{LeaderChanges, Recover, CatchUp, "service", "response", firstAnswerKeyword}
 	return slices.Concat(latencyStatistics, []string{Throughput}, outcomeStatistics, others, seriesOnlyStatistics)
 }
 
