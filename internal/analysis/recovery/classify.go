@@ -13,10 +13,12 @@ import (
 // the run's time zero.
 type Run struct {
 	Baseline [2]int64 // start and end of the baseline phase
-	Start    int64    // when the last trigger ended
-	End      int64
-	Closed   bool // whether the load is a closed loop, which slows down with the store and so builds no backlog
-	Clients  int
+	Start    int64    // when the last fault or load spike (the trigger) ended
+	// End is the end of the period to classify.
+	End    int64
+	Closed bool // whether the load is a closed loop, which slows down with the store and so builds no backlog
+	// Clients is the size of the load generator's client pool.
+	Clients int
 
 	// Stuck describes why the store was still down after the load had ended. It is "" if the store was not down.
 	Stuck string
@@ -24,29 +26,32 @@ type Run struct {
 	// Leaderless is true if the store had no leader in the second half of the time from Start to End.
 	Leaderless bool
 
-	// Busy is how long the store took to answer again after the load had ended at End; 0 if that is unknown.
+	// Busy is how long the store took to reply again after the load had ended at End. It is 0 if that is unknown.
 	Busy int64
 
 	// Queue returns the mean number of requests that waited inside the store between two times, and whether the store
-	// reports that. It may be nil.
+	// reports its queue length. Queue may be nil.
 	Queue func(start, end int64) (float64, bool)
 }
 
-// Durations, in bins of 100 ms.
+// These are durations, as numbers of bins of 100 ms.
 const (
-	binsPerSlot   = 5  // the unit of time that is judged healthy or unhealthy
-	binsPerSecond = 10 // one second of healthy slots counts as a recovery
-	minTrendBins  = 30 // the shortest time that can show a trend
+	// binsPerSlot is the length of a slot, which is the unit of time that is judged healthy or unhealthy.
+	binsPerSlot   = 5
+	binsPerSecond = 10 // binsPerSecond is one second. A service that is healthy for that long counts as recovered.
+	minTrendBins  = 30 // minTrendBins is the shortest time that can show a trend.
 	// maxRateBins bounds the final period over which the reported rates are averaged.
 	maxRateBins = 100
 )
 
 const (
 	healthyShare     = 0.9 // fraction of the baseline's goodput that counts as healthy
-	retryStormFactor = 1.2 // attempts per request from which retries count as significant load
+	retryStormFactor = 1.2 // attempts per request at which retries count as a significant load
 	assumedHeadroom  = 0.1 // fraction of spare capacity that any store with a healthy baseline is assumed to have
-	minStepShare     = 0.2 // fraction of a decline that each of its halves must contribute for it to count as steady
-	minRequests      = 20  // minimum number of requests for a baseline or a queue length to be meaningful
+	// minStepShare is the fraction of a decline that must occur in each of its halves for the decline to count as
+	// steady.
+	minStepShare = 0.2
+	minRequests  = 20 // minimum number of requests for a baseline or a queue length to be meaningful
 )
 
 // A classifier holds the state of one classification.
@@ -54,7 +59,7 @@ type classifier struct {
 	Run
 	meter    *Meter
 	base     rates
-	observed window // the time from the end of the trigger to Run.End
+	observed window // the time from the end of the fault or load spike to the end of the observation
 	result   run.Recovery
 }
 
@@ -99,7 +104,8 @@ func (c *classifier) setClass(class run.RecoveryClass, format string, a ...any) 
 
 func perSecond(v float64) string { return quantity.Digits(v) + "/s" }
 
-// overloaded reports whether the baseline's second half lost most requests or fell further and further behind.
+// overloaded reports whether the store was already overloaded in the baseline: most requests in its second half did not
+// succeed in time, or the backlog kept growing.
 func (c *classifier) overloaded(baseline window) bool {
 	half := baseline.part(1, 2)
 	r := half.rates()
@@ -127,15 +133,15 @@ func (c *classifier) healthy(w window) bool {
 		r.backlog <= 2*c.base.backlog+slack*c.base.due+1
 }
 
-// abortsDominate reports whether aborts have halved the share of commits compared with the baseline. Smaller changes
-// may be random.
+// abortsDominate reports whether so many transactions abort that the fraction that commits is less than half of the
+// baseline's. Smaller changes may be random.
 func (c *classifier) abortsDominate(r rates) bool {
 	return 2*r.good*c.base.served() < c.base.good*r.served()
 }
 
 // findRecovery reports whether the service recovered. If so, since is the window from the recovery to the end.
-// Otherwise since begins where the service was last healthy for a second. A few unhealthy slots after a recovery are
-// tolerated, because hosts stall occasionally.
+// Otherwise since begins at the end of the service's last healthy second. A few unhealthy half-second slots after a
+// recovery are tolerated, because hosts stall occasionally.
 func (c *classifier) findRecovery() (since window, recovered bool) {
 	n := len(c.observed.bins)
 	slots := make([]bool, n/binsPerSlot) // whether each slot is healthy, latest slot first
@@ -165,7 +171,8 @@ func (c *classifier) findRecovery() (since window, recovered bool) {
 	return since, recovered
 }
 
-// classifyUnrecovered classifies a service that was unhealthy throughout down, which lasts to the end of the run.
+// classifyUnrecovered classifies a service that did not recover. down is the window in which it was unhealthy, which
+// lasts to the end of the run.
 func (c *classifier) classifyUnrecovered(down window) {
 	if len(down.bins) < binsPerSecond {
 		down = c.observed.last(binsPerSecond)
@@ -211,18 +218,19 @@ func (c *classifier) classifyUnrecovered(down window) {
 	}
 }
 
-// unavailable reports an outage: nothing succeeds, for a visible reason other than load. An overloaded store accepts
-// requests and lets them time out.
+// unavailable reports whether r shows an outage, in which no request succeeds for a visible reason other than load. In
+// contrast, an overloaded store accepts requests and lets them time out.
 func (c *classifier) unavailable(r rates) bool {
 	refuses := r.unanswered <= r.ended/2
-	// the requests were answered after this window, but within their timeout
+	// Goodput without a success in this window means that the requests were answered later, but within their timeout.
 	answersLater := r.good > 0
-	// ignore a missing leader during a retry storm, which can itself prevent an election
+	// Ignore a missing leader during a retry storm, because the storm can itself prevent an election.
 	awaitsElection := c.Leaderless && r.amplification() < retryStormFactor
 	return r.ok == 0 && (refuses || answersLater || awaitsElection)
 }
 
-// longestOutage returns the longest window since the trigger in which no request succeeded, and the window after it.
+// longestOutage returns the longest part of the observed window in which no request succeeded, and the window after
+// that part.
 func (c *classifier) longestOutage() (silent, after window) {
 	silent = c.observed.slice(0, 0)
 	after = c.observed
@@ -249,7 +257,8 @@ func (c *classifier) resumedAfterOutage() bool {
 func (c *classifier) setUnavailable() {
 	silent, after := c.longestOutage()
 	if len(after.bins) == 0 {
-		c.result.GoodputPerS = 0 // requests that were due then may have been answered after the end
+		// Requests that were due during the outage may have been answered after the end, and must not count as goodput.
+		c.result.GoodputPerS = 0
 	}
 	c.result.Time = silent.end() - c.Start
 	c.setClass(run.Unavailable, "the store served nothing from %s to %s", quantity.At(silent.start()),
@@ -259,8 +268,8 @@ func (c *classifier) setUnavailable() {
 // extrapolateRecovery estimates how much longer the service needs to become healthy. trend describes the improvement,
 // and is "" unless the service improves steadily.
 func (c *classifier) extrapolateRecovery(down window) (left time.Duration, trend string) {
-	// Skip the first quarter, which may still show the trigger's last effects: an election, or timeouts that all expire
-	// at once.
+	// Skip the first quarter, which may still show the last effects of the fault or load spike: an election, or
+	// timeouts that all expire at once.
 	late := down.slice(len(down.bins)/4, len(down.bins))
 	a := late.part(0, 3)
 	b := late.part(1, 3)
@@ -281,9 +290,10 @@ func (c *classifier) extrapolateRecovery(down window) (left time.Duration, trend
 	rb := b.rates()
 	rc := last.rates()
 	all := late.rates()
-	minFall := 0.2 * ra.backlog // a backlog of timeouts and retries fluctuates with the arrivals
+	// Require a large fall, because a backlog of timeouts and retries fluctuates with the arrivals.
+	minFall := 0.2 * ra.backlog
 	if all.ok >= all.due {
-		minFall = 0 // any fall counts if the store serves more than arrives
+		minFall = 0 // Any fall counts if the store serves more requests than arrive.
 	}
 	if perS, ok := fallRate(ra.backlog, rb.backlog, rc.backlog, c.base.backlog, minFall, minStepShare); ok &&
 		!c.Closed {
@@ -304,15 +314,17 @@ func (c *classifier) extrapolateRecovery(down window) (left time.Duration, trend
 	x, okA := c.Queue(a.start(), a.end())
 	y, okB := c.Queue(b.start(), b.end())
 	z, okC := c.Queue(last.start(), last.end())
-	// The queue is direct evidence, so an uneven fall counts: near the store's capacity it is slow and noisy.
+	// The store's own queue length is direct evidence, so an uneven fall counts too. Near the store's capacity, the
+	// queue shrinks slowly and irregularly.
 	if perS, ok := fallRate(x, y, z, 0, max(0.05*x, minRequests), 0); ok && okA && okB && okC {
 		return left, fmt.Sprintf("the store's queue of %.0f shrinks by %s", z, perSecond(perS))
 	}
 	return 0, ""
 }
 
-// classifySustained classifies a service that is down and shows no improvement. A store that is still working through
-// abandoned requests looks the same to clients, so the failure counts as metastable only if it outlasts such a backlog.
+// classifySustained classifies a service that is unhealthy and shows no improvement. A store that is still working
+// through requests that timed out looks the same to clients, so the failure counts as metastable only if it lasts
+// longer than such a backlog would take to drain.
 func (c *classifier) classifySustained(down window, state string) {
 	now := down.part(1, 2).rates()
 	before := c.meter.window(c.Baseline[1], down.start()+c.meter.timeout)
@@ -322,7 +334,7 @@ func (c *classifier) classifySustained(down window, state string) {
 	switch {
 	case spare >= assumedHeadroom*now.sent:
 	case storm && c.queuePersists(down, abandoned/now.sent):
-		// require only as much time as the backlog took to build up
+		// The queue did not shrink, so require only as much observation time as the backlog took to build up.
 		spare = now.sent
 	default:
 		spare = assumedHeadroom * now.sent
@@ -341,7 +353,8 @@ func (c *classifier) classifySustained(down window, state string) {
 			state, quantity.Digits(c.result.Amplification))
 		return
 	}
-	if now.ok == 0 && now.sent < c.base.ok/2 { // a fraction of its usual load does not overload a store
+	// A store that receives less than half of its usual load is not overloaded, so this is an outage.
+	if now.ok == 0 && now.sent < c.base.ok/2 {
 		c.setUnavailable()
 		return
 	}
@@ -359,7 +372,8 @@ func (c *classifier) queuePersists(down window, seconds float64) bool {
 			return true // extrapolateRecovery has already found that the queue does not shrink
 		}
 	}
-	const startReads = 1.5 // seconds that brownout may take to send its first final read
+	// finalReadDelaySeconds is how long brownout may take to send its first read after the load has ended.
+	const startReads = 1.5
 	return float64(c.Busy)/1e9 > seconds+startReads
 }
 

@@ -13,8 +13,8 @@ import (
 )
 
 // A simulatedQueue is a first-in, first-out server that stalls once, and that also serves requests whose client has
-// given up. Queueing theory predicts its class: it is metastable if rate × (1 + retries) > capacity > rate and the
-// stall is long.
+// given up. Queueing theory predicts how it recovers: it is metastable if rate × (1 + retries) > capacity > rate and
+// the stall is long.
 type simulatedQueue struct {
 	rate, capacity  float64
 	capacityAfter   float64 // capacity after the stall; 0 if it is unchanged
@@ -88,7 +88,7 @@ func TestClassifySimulatedQueues(t *testing.T) {
 		simulatedQueue
 		want     run.RecoveryClass
 		why      string
-		time     time.Duration // expected recovery time by the fluid model: stall × rate / (capacity − rate)
+		time     time.Duration // expected recovery time, which is stall × rate / (capacity − rate)
 		poolFull bool
 	}{
 		"retries below the capacity": {
@@ -184,7 +184,7 @@ func TestDrainingQueueIsNeverClassifiedMetastable(t *testing.T) {
 			stall:   between(time.Second, 8*time.Second), recovery: between(3*time.Second, 20*time.Second),
 		}
 		if s.clients > 0 {
-			// avoid timeouts: with them, a full client pool produces abandoned requests at its own rate
+			// Avoid timeouts, because a full client pool would then keep producing abandoned requests at its own rate.
 			s.timeout = time.Minute
 		} else {
 			s.retries = int(seed % 3)

@@ -14,8 +14,8 @@ import (
 // binWidth is the time resolution of a [Meter], in ns.
 const binWidth = int64(100 * time.Millisecond)
 
-// queuedThreshold is the delay between a request's due time and its sending from which the request counts as having
-// waited for a free client.
+// queuedThreshold is the shortest delay, in ns, between a request's due time and its send time at which the request
+// counts as having waited for a free client.
 const queuedThreshold = int64(100 * time.Millisecond)
 
 // binCounts counts the requests of one time bin. A request is a first attempt together with its retries.
@@ -34,20 +34,23 @@ type binCounts struct {
 	unanswered int32 // timed-out attempts with an unknown outcome, which no node refused
 }
 
-// A Meter counts operations in bins of 100 ms.
+// A Meter counts a run's operations in time bins of 100 ms, so that the recovery can be classified from the counts.
 type Meter struct {
 	timeout int64
 	maxBins int
 	bins    []binCounts
 }
 
-// NewMeter returns a meter for operations with the given timeout. It ignores what happens after end.
+// NewMeter returns an empty [Meter] for operations with the given timeout. Anything that happens after the time end is
+// ignored.
 func NewMeter(timeout time.Duration, end int64) *Meter {
-	const maxRunLength = int64(366 * 24 * time.Hour) // bounds the memory for a damaged run
+	// This limit bounds the memory that a corrupt run with a wrong end time can take.
+	const maxRunLength = int64(366 * 24 * time.Hour)
 	return &Meter{timeout: int64(timeout), maxBins: int(min(end, maxRunLength)/binWidth) + 1}
 }
 
-// binAt returns the bin for time t, and grows m.bins as needed. Past the end it returns a scratch bin.
+// binAt returns the bin for time t, and grows m.bins as needed. For a time past the end, it returns a temporary bin
+// that is not stored.
 func (m *Meter) binAt(t int64) *binCounts {
 	i := int(max(t, 0) / binWidth)
 	if i >= m.maxBins {
@@ -101,9 +104,10 @@ func (m *Meter) Add(o *history.Op) {
 	}
 }
 
-// A window is a range of bins, with the backlog at the end of each.
+// A window is a range of consecutive time bins, with the number of outstanding requests (the backlog) at the end of
+// each bin.
 type window struct {
-	first   int // index of bins[0] in the meter
+	first   int // index of bins[0] among all bins of the run
 	bins    []binCounts
 	backlog []float64
 }
@@ -133,14 +137,15 @@ func (w window) slice(from, to int) window {
 // last returns the last n bins, or all if there are fewer.
 func (w window) last(n int) window { return w.slice(max(len(w.bins)-n, 0), len(w.bins)) }
 
-// part returns the i-th of n equal parts.
+// part divides w into n equal parts, and returns the part with index i.
 func (w window) part(i, n int) window { return w.slice(i*len(w.bins)/n, (i+1)*len(w.bins)/n) }
 
 func (w window) start() int64  { return int64(w.first) * binWidth }
 func (w window) length() int64 { return int64(len(w.bins)) * binWidth }
 func (w window) end() int64    { return w.start() + w.length() }
 
-// rates holds the means over a window: each field of [binCounts] per second, and the backlog in requests.
+// rates holds the mean rates in a window. backlog is the mean number of outstanding requests, and every other field is
+// the count of the same name in [binCounts], per second.
 type rates struct {
 	due, good, queued, sent, retries, ended, ok, timedOut float64
 	unanswered, aborted, backlog                          float64
@@ -164,10 +169,11 @@ func (w window) rates() (r rates) {
 	return r
 }
 
-// served returns the goodput plus an upper bound on the rate of aborted transactions that no retry committed.
+// served returns the rate of requests that the store processed in time, including aborted transactions. It is the
+// goodput plus an upper bound on the rate of aborted transactions that no retry committed.
 func (r rates) served() float64 { return r.good + min(r.aborted, max(r.due-r.good, 0)) }
 
-// amplification returns the number of attempts per first attempt.
+// amplification returns the mean number of attempts per request, which is 1 without retries.
 func (r rates) amplification() float64 {
 	if first := r.sent - r.retries; first > 0 {
 		return r.sent / first
