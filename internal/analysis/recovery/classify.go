@@ -45,48 +45,48 @@ const (
 )
 
 const (
-	healthyShare     = 0.9 // fraction of the baseline's goodput that counts as healthy
-	retryStormFactor = 1.2 // attempts per request at which retries count as a significant load
-	assumedHeadroom  = 0.1 // fraction of spare capacity that any store with a healthy baseline is assumed to have
-	// minStepShare is the fraction of a decline that must occur in each of its halves for the decline to count as
+	minHealthyGoodputShare = 0.9 // fraction of the baseline's goodput that counts as healthy
+	retryStormFactor       = 1.2 // attempts per request at which retries count as a significant load
+	assumedHeadroom        = 0.1 // fraction of spare capacity that any store with a healthy baseline is assumed to have
+	// minShareOfDeclinePerHalf is the fraction of a decline that must occur in each of its halves for the decline to count as
 	// steady.
-	minStepShare = 0.2
-	minRequests  = 20 // minimum number of requests for a baseline or a queue length to be meaningful
+	minShareOfDeclinePerHalf = 0.2
+	minRequests              = 20 // minimum number of requests for a baseline or a queue length to be meaningful
 )
 
 // A classifier holds the state of one classification.
 type classifier struct {
 	Run
-	meter    *Meter
-	base     rates
-	observed window // the time from the end of the fault or load spike to the end of the observation
-	result   run.Recovery
+	counter       *Meter
+	baselineRates rates
+	observed      binWindow // the time from the end of the fault or load spike to the end of the observation
+	result        run.Recovery
 }
 
 // Classify classifies the service's behaviour from r.Start to r.End as recovered, draining, metastable and so on.
 func (m *Meter) Classify(r Run) run.Recovery {
 	baseline := m.window(r.Baseline[0], r.Baseline[1])
-	c := classifier{Run: r, meter: m, base: baseline.rates(), observed: m.window(r.Start, r.End)}
+	c := classifier{Run: r, counter: m, baselineRates: baseline.rates(), observed: m.window(r.Start, r.End)}
 	now := c.observed.last(min(max(len(c.observed.bins)/3, binsPerSecond), maxRateBins)).rates()
 	c.result = run.Recovery{
-		Start: r.Start, End: r.End, OfferedPerS: now.due, GoodputPerS: now.good, Amplification: now.amplification(),
+		Start: r.Start, End: r.End, OfferedPerS: now.due, GoodputPerS: now.goodput, Amplification: now.attemptsPerRequest(),
 		Backlog: int64(c.observed.last(1).rates().backlog), PoolFull: r.Clients > 0 && !r.Closed &&
 			now.queued > now.due/2,
 	}
 	switch since, recovered := c.findRecovery(); {
-	case c.base.due*float64(baseline.length())/1e9 < minRequests:
+	case c.baselineRates.due*float64(baseline.length())/1e9 < minRequests:
 		c.setClass(run.RecoveryUnknown, "the baseline has fewer than %d requests: lengthen timeline.baseline",
 			minRequests)
-	case c.overloaded(baseline):
+	case c.wasBaselineOverloaded(baseline):
 		c.setClass(run.Overloaded,
 			"the baseline already did not keep up with the load: goodput %s of %s offered, backlog %.0f",
-			perSecond(c.base.good), perSecond(c.base.due), baseline.last(1).rates().backlog)
+			formatPerSecond(c.baselineRates.goodput), formatPerSecond(c.baselineRates.due), baseline.last(1).rates().backlog)
 	case len(c.observed.bins) < binsPerSecond:
 		c.setClass(run.RecoveryUnknown, "less than 1s was observed: lengthen timeline.recovery")
 	case recovered:
 		c.result.Time = since.start() - r.Start
 		c.setClass(run.Recovered, "goodput and backlog were back at the baseline's level within %s",
-			quantity.Time(since.start()-c.observed.start()+binsPerSlot*binWidth))
+			quantity.Time(since.start()-c.observed.start()+binsPerSlot*binWidthNanos))
 	default:
 		c.classifyUnrecovered(since)
 	}
@@ -102,14 +102,14 @@ func (c *classifier) setClass(class run.RecoveryClass, format string, a ...any) 
 	c.result.Why = fmt.Sprintf(format, a...)
 }
 
-func perSecond(v float64) string { return quantity.Digits(v) + "/s" }
+func formatPerSecond(v float64) string { return quantity.Digits(v) + "/s" }
 
-// overloaded reports whether the store was already overloaded in the baseline: most requests in its second half did not
+// wasBaselineOverloaded reports whether the store was already overloaded in the baseline: most requests in its second half did not
 // succeed in time, or the backlog kept growing.
-func (c *classifier) overloaded(baseline window) bool {
+func (c *classifier) wasBaselineOverloaded(baseline binWindow) bool {
 	half := baseline.part(1, 2)
 	r := half.rates()
-	if r.served() < r.due/2 || (r.good == 0 && r.aborted > 0) {
+	if r.served() < r.due/2 || (r.goodput == 0 && r.aborted > 0) {
 		return true
 	}
 	a := baseline.part(0, 3).rates()
@@ -119,34 +119,34 @@ func (c *classifier) overloaded(baseline window) bool {
 		r.ok < (1-assumedHeadroom/2)*r.due
 }
 
-// healthy reports whether goodput and backlog in w are like the baseline's.
-func (c *classifier) healthy(w window) bool {
+// isHealthy reports whether goodput and backlog in w are like the baseline's.
+func (c *classifier) isHealthy(w binWindow) bool {
 	r := w.rates()
 	if c.abortsDominate(r) {
 		return false
 	}
 	if c.Closed { // a closed loop's throughput varies with the host's speed, so allow a wide margin
-		return r.served() >= 0.7*c.base.served()
+		return r.served() >= 0.7*c.baselineRates.served()
 	}
 	const slack = 0.1 // tolerated backlog, in seconds of offered load
-	return r.served() >= healthyShare*r.due*c.base.served()/c.base.due &&
-		r.backlog <= 2*c.base.backlog+slack*c.base.due+1
+	return r.served() >= minHealthyGoodputShare*r.due*c.baselineRates.served()/c.baselineRates.due &&
+		r.backlog <= 2*c.baselineRates.backlog+slack*c.baselineRates.due+1
 }
 
 // abortsDominate reports whether so many transactions abort that the fraction that commits is less than half of the
 // baseline's. Smaller changes may be random.
 func (c *classifier) abortsDominate(r rates) bool {
-	return 2*r.good*c.base.served() < c.base.good*r.served()
+	return 2*r.goodput*c.baselineRates.served() < c.baselineRates.goodput*r.served()
 }
 
 // findRecovery reports whether the service recovered. If so, since is the window from the recovery to the end.
 // Otherwise since begins at the end of the service's last healthy second. A few unhealthy half-second slots after a
 // recovery are tolerated, because hosts stall occasionally.
-func (c *classifier) findRecovery() (since window, recovered bool) {
+func (c *classifier) findRecovery() (since binWindow, recovered bool) {
 	n := len(c.observed.bins)
 	slots := make([]bool, n/binsPerSlot) // whether each slot is healthy, latest slot first
 	for i := range slots {
-		slots[i] = c.healthy(c.observed.slice(n-(i+1)*binsPerSlot, n-i*binsPerSlot))
+		slots[i] = c.isHealthy(c.observed.slice(n-(i+1)*binsPerSlot, n-i*binsPerSlot))
 	}
 	since = c.observed
 	unhealthy := 0
@@ -173,19 +173,19 @@ func (c *classifier) findRecovery() (since window, recovered bool) {
 
 // classifyUnrecovered classifies a service that did not recover. down is the window in which it was unhealthy, which
 // lasts to the end of the run.
-func (c *classifier) classifyUnrecovered(down window) {
+func (c *classifier) classifyUnrecovered(down binWindow) {
 	if len(down.bins) < binsPerSecond {
 		down = c.observed.last(binsPerSecond)
 	}
 	now := down.part(1, 2).rates()
 	state := fmt.Sprintf("%s after the trigger ended, goodput is %s of %s offered", quantity.Time(c.End-c.Start),
-		perSecond(c.result.GoodputPerS), perSecond(c.result.OfferedPerS))
+		formatPerSecond(c.result.GoodputPerS), formatPerSecond(c.result.OfferedPerS))
 	if c.Closed {
 		state = fmt.Sprintf("%s after the trigger ended, goodput is %s (baseline %s)", quantity.Time(c.End-c.Start),
-			perSecond(c.result.GoodputPerS), perSecond(c.base.good))
+			formatPerSecond(c.result.GoodputPerS), formatPerSecond(c.baselineRates.goodput))
 	}
 	switch left, trend := c.extrapolateRecovery(down); {
-	case c.Stuck == "" && len(down.bins) >= minTrendBins && c.unavailable(now):
+	case c.Stuck == "" && len(down.bins) >= minTrendBins && c.isOutage(now):
 		c.setUnavailable()
 	case trend != "":
 		c.result.Time = c.End - c.Start + int64(left)
@@ -199,39 +199,39 @@ func (c *classifier) classifyUnrecovered(down window) {
 		c.setUnavailable()
 	case c.abortsDominate(now):
 		c.result.SustainedBy = run.ByLostCapacity
-		if now.amplification() >= retryStormFactor {
+		if now.attemptsPerRequest() >= retryStormFactor {
 			c.result.SustainedBy = run.ByRetries
 		}
 		c.setClass(run.Metastable, "%s and does not improve; the store aborts %s, and aborted %s in the baseline",
 			state,
-			perSecond(now.aborted), perSecond(c.base.aborted))
-	case c.Closed && now.good >= c.base.good/2:
+			formatPerSecond(now.aborted), formatPerSecond(c.baselineRates.aborted))
+	case c.Closed && now.goodput >= c.baselineRates.goodput/2:
 		c.setClass(run.RecoveryUnknown, "%s; the throughput of a closed loop can vary that much with the host", state)
-	case !c.Closed && now.ok >= healthyShare*now.due:
+	case !c.Closed && now.ok >= minHealthyGoodputShare*now.due:
 		c.setClass(run.RecoveryUnknown,
 			"%s; the store serves about the offered load, but the backlog of %d does not shrink: "+
 				"it has no spare capacity", state, c.result.Backlog)
-	case c.result.PoolFull && now.ok >= healthyShare*now.ended:
+	case c.result.PoolFull && now.ok >= minHealthyGoodputShare*now.returned:
 		c.setClass(run.RecoveryUnknown, "%s; the store answers what it is sent", state)
 	default:
-		c.classifySustained(down, state)
+		c.classifySustainedFailure(down, state)
 	}
 }
 
-// unavailable reports whether r shows an outage, in which no request succeeds for a visible reason other than load. In
+// isOutage reports whether r shows an outage, in which no request succeeds for a visible reason other than load. In
 // contrast, an overloaded store accepts requests and lets them time out.
-func (c *classifier) unavailable(r rates) bool {
-	refuses := r.unanswered <= r.ended/2
+func (c *classifier) isOutage(r rates) bool {
+	refuses := r.unanswered <= r.returned/2
 	// Goodput without a success in this window means that the requests were answered later, but within their timeout.
-	answersLater := r.good > 0
+	answersLater := r.goodput > 0
 	// Ignore a missing leader during a retry storm, because the storm can itself prevent an election.
-	awaitsElection := c.Leaderless && r.amplification() < retryStormFactor
+	awaitsElection := c.Leaderless && r.attemptsPerRequest() < retryStormFactor
 	return r.ok == 0 && (refuses || answersLater || awaitsElection)
 }
 
 // longestOutage returns the longest part of the observed window in which no request succeeded, and the window after
 // that part.
-func (c *classifier) longestOutage() (silent, after window) {
+func (c *classifier) longestOutage() (silent, after binWindow) {
 	silent = c.observed.slice(0, 0)
 	after = c.observed
 	from := 0
@@ -251,7 +251,7 @@ func (c *classifier) longestOutage() (silent, after window) {
 func (c *classifier) resumedAfterOutage() bool {
 	silent, after := c.longestOutage()
 	return len(silent.bins) >= minTrendBins && len(silent.bins) > len(after.bins) && len(after.bins) > 0 &&
-		after.rates().ok >= healthyShare*c.base.ok
+		after.rates().ok >= minHealthyGoodputShare*c.baselineRates.ok
 }
 
 func (c *classifier) setUnavailable() {
@@ -267,7 +267,7 @@ func (c *classifier) setUnavailable() {
 
 // extrapolateRecovery estimates how much longer the service needs to become healthy. trend describes the improvement,
 // and is "" unless the service improves steadily.
-func (c *classifier) extrapolateRecovery(down window) (left time.Duration, trend string) {
+func (c *classifier) extrapolateRecovery(down binWindow) (left time.Duration, trend string) {
 	// Skip the first quarter, which may still show the last effects of the fault or load spike: an election, or
 	// timeouts that all expire at once.
 	late := down.slice(len(down.bins)/4, len(down.bins))
@@ -283,7 +283,7 @@ func (c *classifier) extrapolateRecovery(down window) (left time.Duration, trend
 			return 0, false
 		}
 		perS = (x - z) / secondsApart
-		left = time.Duration(max((z-goal)/perS*1e9-float64(last.length())/2, float64(binWidth)))
+		left = time.Duration(max((z-goal)/perS*1e9-float64(last.length())/2, float64(binWidthNanos)))
 		return perS, true
 	}
 	ra := a.rates()
@@ -295,17 +295,17 @@ func (c *classifier) extrapolateRecovery(down window) (left time.Duration, trend
 	if all.ok >= all.due {
 		minFall = 0 // Any fall counts if the store serves more requests than arrive.
 	}
-	if perS, ok := fallRate(ra.backlog, rb.backlog, rc.backlog, c.base.backlog, minFall, minStepShare); ok &&
+	if perS, ok := fallRate(ra.backlog, rb.backlog, rc.backlog, c.baselineRates.backlog, minFall, minShareOfDeclinePerHalf); ok &&
 		!c.Closed {
-		return left, fmt.Sprintf("the backlog of %d shrinks by %s", c.result.Backlog, perSecond(perS))
+		return left, fmt.Sprintf("the backlog of %d shrinks by %s", c.result.Backlog, formatPerSecond(perS))
 	}
 	missing := func(r rates) float64 {
 		if c.Closed {
-			return 1 - r.good/c.base.good
+			return 1 - r.goodput/c.baselineRates.goodput
 		}
-		return 1 - r.good/max(r.due, 1e-9)*c.base.due/c.base.good
+		return 1 - r.goodput/max(r.due, 1e-9)*c.baselineRates.due/c.baselineRates.goodput
 	}
-	if perS, ok := fallRate(missing(ra), missing(rb), missing(rc), 1-healthyShare, 0.1, minStepShare); ok {
+	if perS, ok := fallRate(missing(ra), missing(rb), missing(rc), 1-minHealthyGoodputShare, 0.1, minShareOfDeclinePerHalf); ok {
 		return left, fmt.Sprintf("goodput rises by %s %% of the load each second", quantity.Digits(100*perS))
 	}
 	if c.Queue == nil {
@@ -317,20 +317,20 @@ func (c *classifier) extrapolateRecovery(down window) (left time.Duration, trend
 	// The store's own queue length is direct evidence, so an uneven fall counts too. Near the store's capacity, the
 	// queue shrinks slowly and irregularly.
 	if perS, ok := fallRate(x, y, z, 0, max(0.05*x, minRequests), 0); ok && okA && okB && okC {
-		return left, fmt.Sprintf("the store's queue of %.0f shrinks by %s", z, perSecond(perS))
+		return left, fmt.Sprintf("the store's queue of %.0f shrinks by %s", z, formatPerSecond(perS))
 	}
 	return 0, ""
 }
 
-// classifySustained classifies a service that is unhealthy and shows no improvement. A store that is still working
+// classifySustainedFailure classifies a service that is unhealthy and shows no improvement. A store that is still working
 // through requests that timed out looks the same to clients, so the failure counts as metastable only if it lasts
 // longer than such a backlog would take to drain.
-func (c *classifier) classifySustained(down window, state string) {
+func (c *classifier) classifySustainedFailure(down binWindow, state string) {
 	now := down.part(1, 2).rates()
-	before := c.meter.window(c.Baseline[1], down.start()+c.meter.timeout)
+	before := c.counter.window(c.Baseline[1], down.start()+c.counter.timeout)
 	abandoned := before.rates().timedOut * float64(before.length()) / 1e9
-	storm := now.amplification() >= retryStormFactor
-	spare := c.capacity() - now.sent
+	storm := now.attemptsPerRequest() >= retryStormFactor
+	spare := c.peakThroughput() - now.sent
 	switch {
 	case spare >= assumedHeadroom*now.sent:
 	case storm && c.queuePersists(down, abandoned/now.sent):
@@ -339,7 +339,7 @@ func (c *classifier) classifySustained(down window, state string) {
 	default:
 		spare = assumedHeadroom * now.sent
 	}
-	if need := abandoned / max(spare, 1e-9) * 1e9; now.timedOut > now.ended/2 && need > float64(down.length()) {
+	if need := abandoned / max(spare, 1e-9) * 1e9; now.timedOut > now.returned/2 && need > float64(down.length()) {
 		c.result.Abandoned = int64(math.Ceil(abandoned))
 		c.setClass(run.RecoveryUnknown, "%s; the store may still be working on %.0f requests that timed out: "+
 			"lengthen timeline.recovery to %s", state, abandoned,
@@ -354,32 +354,32 @@ func (c *classifier) classifySustained(down window, state string) {
 		return
 	}
 	// A store that receives less than half of its usual load is not overloaded, so this is an outage.
-	if now.ok == 0 && now.sent < c.base.ok/2 {
+	if now.ok == 0 && now.sent < c.baselineRates.ok/2 {
 		c.setUnavailable()
 		return
 	}
 	c.result.SustainedBy = run.ByLostCapacity
 	c.setClass(run.Metastable, "%s and does not improve; lost capacity sustains the overload: the store completes %s, "+
-		"and completed %s in the baseline", state, perSecond(now.ok), perSecond(c.base.ok))
+		"and completed %s in the baseline", state, formatPerSecond(now.ok), formatPerSecond(c.baselineRates.ok))
 }
 
 // queuePersists reports whether there is evidence that the store's queue did not shrink during down. seconds is the
 // queue's length at the start of down, in seconds of arrivals. A store that serves more than arrives needs less time
 // than that to finish the requests that are left when the load ends.
-func (c *classifier) queuePersists(down window, seconds float64) bool {
+func (c *classifier) queuePersists(down binWindow, seconds float64) bool {
 	if c.Queue != nil {
 		if n, ok := c.Queue(down.part(1, 2).start(), down.end()); ok && n >= minRequests {
 			return true // extrapolateRecovery has already found that the queue does not shrink
 		}
 	}
 	// finalReadDelaySeconds is how long brownout may take to send its first read after the load has ended.
-	const startReads = 1.5
-	return float64(c.Busy)/1e9 > seconds+startReads
+	const finalReadDelaySeconds = 1.5
+	return float64(c.Busy)/1e9 > seconds+finalReadDelaySeconds
 }
 
-// capacity returns the highest number of requests that the store completed in any one second of the run.
-func (c *classifier) capacity() (peak float64) {
-	all := c.meter.window(0, c.End)
+// peakThroughput returns the highest number of requests that the store completed in any one second of the run.
+func (c *classifier) peakThroughput() (peak float64) {
+	all := c.counter.window(0, c.End)
 	for i := 0; i+binsPerSecond <= len(all.bins); i += binsPerSlot {
 		peak = max(peak, all.slice(i, i+binsPerSecond).rates().ok)
 	}

@@ -63,7 +63,7 @@ func (s simulatedQueue) classify(seed uint64) run.Recovery {
 			}
 		}
 		free += int64(random.ExpFloat64() * 1e9 / capacity)
-		queue[o.Call/binWidth] = float64(free-o.Call) / 1e9 * capacity
+		queue[o.Call/binWidthNanos] = float64(free-o.Call) / 1e9 * capacity
 		o.Return, o.Outcome = free, history.OK
 		if limit := o.Call + int64(s.timeout); free > limit {
 			o.Return, o.Outcome = limit, history.Unknown
@@ -77,12 +77,12 @@ func (s simulatedQueue) classify(seed uint64) run.Recovery {
 	r := Run{Baseline: [2]int64{0, baselineEnd}, Start: healed, End: end, Clients: s.clients}
 	r.Busy = max(free-slices.Max(returns), 0)
 	if s.reportsQueue {
-		r.Queue = func(start, end int64) (float64, bool) { return queue[(start+end)/2/binWidth], true }
+		r.Queue = func(start, end int64) (float64, bool) { return queue[(start+end)/2/binWidthNanos], true }
 	}
 	return m.Classify(r)
 }
 
-func TestClassifySimulatedQueues(t *testing.T) {
+func TestRecoveryOfSimulatedServerMatchesQueueingTheory(t *testing.T) {
 	const ms, s = time.Millisecond, time.Second
 	for name, tt := range map[string]struct {
 		simulatedQueue
@@ -196,7 +196,7 @@ func TestDrainingQueueIsNeverClassifiedMetastable(t *testing.T) {
 	}
 }
 
-func TestShortStallAtEndStillCountsAsRecovered(t *testing.T) {
+func TestServiceCountsAsRecoveredDespiteShortStallAtEndOfRun(t *testing.T) {
 	const end = int64(10 * time.Second)
 	m := NewMeter(100*time.Millisecond, end)
 	for due := int64(0); due < end; due += int64(5 * time.Millisecond) {
@@ -212,7 +212,7 @@ func TestShortStallAtEndStillCountsAsRecovered(t *testing.T) {
 	}
 }
 
-func TestAbortsDoNotCountAsGoodput(t *testing.T) {
+func TestAbortedTransactionsDoNotCountAsGoodput(t *testing.T) {
 	const end = 3 * baselineEnd
 	for _, tt := range []struct {
 		before, after float64 // fraction of the attempts that abort during and after the baseline

@@ -11,24 +11,24 @@ import (
 	"brownout/internal/history"
 )
 
-// binWidth is the time resolution of a [Meter], in ns.
-const binWidth = int64(100 * time.Millisecond)
+// binWidthNanos is the time resolution of a [Meter], in ns.
+const binWidthNanos = int64(100 * time.Millisecond)
 
-// queuedThreshold is the shortest delay, in ns, between a request's due time and its send time at which the request
+// queuedThresholdNanos is the shortest delay, in ns, between a request's due time and its send time at which the request
 // counts as having waited for a free client.
-const queuedThreshold = int64(100 * time.Millisecond)
+const queuedThresholdNanos = int64(100 * time.Millisecond)
 
 // binCounts counts the requests of one time bin. A request is a first attempt together with its retries.
 type binCounts struct {
 	// These fields are counted in the bin of the due time.
-	due     int32 // all requests
-	good    int32 // requests that succeeded within the timeout
-	aborted int32 // requests whose first attempt was aborted within the timeout
-	queued  int32 // requests that waited for a free client
+	due             int32 // all requests
+	succeededInTime int32 // requests that succeeded within the timeout
+	aborted         int32 // requests whose first attempt was aborted within the timeout
+	queued          int32 // requests that waited for a free client
 	// These fields are counted in the bin of the send time.
 	sent, retries int32 // all attempts, and the attempts that are retries
 	// These fields are counted in the bin of the return time.
-	ended      int32 // all attempts that returned
+	returned   int32 // all attempts that returned
 	ok         int32 // attempts that succeeded, however late
 	timedOut   int32 // attempts that the client abandoned, and that the store may still hold
 	unanswered int32 // timed-out attempts with an unknown outcome, which no node refused
@@ -46,13 +46,13 @@ type Meter struct {
 func NewMeter(timeout time.Duration, end int64) *Meter {
 	// This limit bounds the memory that a corrupt run with a wrong end time can take.
 	const maxRunLength = int64(366 * 24 * time.Hour)
-	return &Meter{timeout: int64(timeout), maxBins: int(min(end, maxRunLength)/binWidth) + 1}
+	return &Meter{timeout: int64(timeout), maxBins: int(min(end, maxRunLength)/binWidthNanos) + 1}
 }
 
 // binAt returns the bin for time t, and grows m.bins as needed. For a time past the end, it returns a temporary bin
 // that is not stored.
 func (m *Meter) binAt(t int64) *binCounts {
-	i := int(max(t, 0) / binWidth)
+	i := int(max(t, 0) / binWidthNanos)
 	if i >= m.maxBins {
 		return new(binCounts)
 	}
@@ -72,19 +72,19 @@ func (m *Meter) Add(o *history.Op) {
 	due := m.binAt(o.Due)
 	if !retry {
 		due.due++
-		if o.Call-o.Due >= queuedThreshold {
+		if o.Call-o.Due >= queuedThresholdNanos {
 			due.queued++
 		}
 	}
 	switch late := m.timeout != 0 && o.Return-o.Due > m.timeout; {
 	case !ok || late:
 	case !o.Aborted():
-		due.good++
+		due.succeededInTime++
 	case !retry:
 		due.aborted++
 	}
 	if !ok && o.Return <= o.Call { // the attempt was never sent
-		m.binAt(o.Return).ended++
+		m.binAt(o.Return).returned++
 		return
 	}
 	sent := m.binAt(o.Call)
@@ -93,7 +93,7 @@ func (m *Meter) Add(o *history.Op) {
 		sent.retries++
 	}
 	ended := m.binAt(o.Return)
-	ended.ended++
+	ended.returned++
 	if ok {
 		ended.ok++
 	} else if 2*(o.Return-o.Call) >= m.timeout {
@@ -104,25 +104,25 @@ func (m *Meter) Add(o *history.Op) {
 	}
 }
 
-// A window is a range of consecutive time bins, with the number of outstanding requests (the backlog) at the end of
+// A binWindow is a range of consecutive time bins, with the number of outstanding requests (the backlog) at the end of
 // each bin.
-type window struct {
+type binWindow struct {
 	first   int // index of bins[0] among all bins of the run
 	bins    []binCounts
 	backlog []float64
 }
 
 // window returns the bins that lie wholly between start and end.
-func (m *Meter) window(start, end int64) window {
-	from := min(int((max(start, 0)+binWidth-1)/binWidth), m.maxBins)
-	to := max(min(int(end/binWidth), m.maxBins), from)
+func (m *Meter) window(start, end int64) binWindow {
+	from := min(int((max(start, 0)+binWidthNanos-1)/binWidthNanos), m.maxBins)
+	to := max(min(int(end/binWidthNanos), m.maxBins), from)
 	if to > 0 {
-		m.binAt(int64(to-1) * binWidth)
+		m.binAt(int64(to-1) * binWidthNanos)
 	}
-	w := window{first: from, bins: m.bins[from:to], backlog: make([]float64, 0, to-from)}
+	w := binWindow{first: from, bins: m.bins[from:to], backlog: make([]float64, 0, to-from)}
 	backlog := 0
 	for i, c := range m.bins[:to] {
-		backlog += int(c.due + c.retries - c.ended)
+		backlog += int(c.due + c.retries - c.returned)
 		if i >= from {
 			w.backlog = append(w.backlog, float64(backlog))
 		}
@@ -130,37 +130,37 @@ func (m *Meter) window(start, end int64) window {
 	return w
 }
 
-func (w window) slice(from, to int) window {
-	return window{w.first + from, w.bins[from:to], w.backlog[from:to]}
+func (w binWindow) slice(from, to int) binWindow {
+	return binWindow{w.first + from, w.bins[from:to], w.backlog[from:to]}
 }
 
 // last returns the last n bins, or all if there are fewer.
-func (w window) last(n int) window { return w.slice(max(len(w.bins)-n, 0), len(w.bins)) }
+func (w binWindow) last(n int) binWindow { return w.slice(max(len(w.bins)-n, 0), len(w.bins)) }
 
 // part divides w into n equal parts, and returns the part with index i.
-func (w window) part(i, n int) window { return w.slice(i*len(w.bins)/n, (i+1)*len(w.bins)/n) }
+func (w binWindow) part(i, n int) binWindow { return w.slice(i*len(w.bins)/n, (i+1)*len(w.bins)/n) }
 
-func (w window) start() int64  { return int64(w.first) * binWidth }
-func (w window) length() int64 { return int64(len(w.bins)) * binWidth }
-func (w window) end() int64    { return w.start() + w.length() }
+func (w binWindow) start() int64  { return int64(w.first) * binWidthNanos }
+func (w binWindow) length() int64 { return int64(len(w.bins)) * binWidthNanos }
+func (w binWindow) end() int64    { return w.start() + w.length() }
 
 // rates holds the mean rates in a window. backlog is the mean number of outstanding requests, and every other field is
 // the count of the same name in [binCounts], per second.
 type rates struct {
-	due, good, queued, sent, retries, ended, ok, timedOut float64
-	unanswered, aborted, backlog                          float64
+	due, goodput, queued, sent, retries, returned, ok, timedOut float64
+	unanswered, aborted, backlog                                float64
 }
 
-func (w window) rates() (r rates) {
+func (w binWindow) rates() (r rates) {
 	perEvent := 1e9 / float64(max(w.length(), 1))
 	for i, c := range w.bins {
 		r.due += perEvent * float64(c.due)
-		r.good += perEvent * float64(c.good)
+		r.goodput += perEvent * float64(c.succeededInTime)
 		r.aborted += perEvent * float64(c.aborted)
 		r.queued += perEvent * float64(c.queued)
 		r.sent += perEvent * float64(c.sent)
 		r.retries += perEvent * float64(c.retries)
-		r.ended += perEvent * float64(c.ended)
+		r.returned += perEvent * float64(c.returned)
 		r.ok += perEvent * float64(c.ok)
 		r.timedOut += perEvent * float64(c.timedOut)
 		r.unanswered += perEvent * float64(c.unanswered)
@@ -171,10 +171,10 @@ func (w window) rates() (r rates) {
 
 // served returns the rate of requests that the store processed in time, including aborted transactions. It is the
 // goodput plus an upper bound on the rate of aborted transactions that no retry committed.
-func (r rates) served() float64 { return r.good + min(r.aborted, max(r.due-r.good, 0)) }
+func (r rates) served() float64 { return r.goodput + min(r.aborted, max(r.due-r.goodput, 0)) }
 
-// amplification returns the mean number of attempts per request, which is 1 without retries.
-func (r rates) amplification() float64 {
+// attemptsPerRequest returns the mean number of attempts per request, which is 1 without retries.
+func (r rates) attemptsPerRequest() float64 {
 	if first := r.sent - r.retries; first > 0 {
 		return r.sent / first
 	}
