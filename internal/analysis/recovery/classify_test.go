@@ -113,7 +113,7 @@ func TestRecoveryOfSimulatedServerMatchesQueueingTheory(t *testing.T) {
 			},
 			want: run.Draining, why: "store's queue",
 		},
-		"trigger too small for a storm": {
+		"stall too short to start a retry storm": {
 			simulatedQueue: simulatedQueue{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 100 * ms, recovery: 10 * s},
 			want:           run.Recovered,
 		},
@@ -121,7 +121,7 @@ func TestRecoveryOfSimulatedServerMatchesQueueingTheory(t *testing.T) {
 			simulatedQueue: simulatedQueue{rate: 500, capacity: 1000, timeout: 30 * s, stall: 4 * s, recovery: 10 * s},
 			want:           run.Recovered, time: 4 * s,
 		},
-		"backlog of patient clients": {
+		"backlog of clients with a long timeout": {
 			simulatedQueue: simulatedQueue{rate: 800, capacity: 1000, timeout: 60 * s, stall: 6 * s, recovery: 10 * s},
 			want:           run.Draining, time: 24 * s,
 		},
