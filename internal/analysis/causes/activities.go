@@ -20,7 +20,7 @@ type activity struct {
 	*workKind
 	node    string
 	source  string // a sentence that cites the log message or the function that shows the work
-	instant bool   // whether the log has only the start or only the end of the work
+	instant bool   // whether the log has only the start or only the end of the work, so that its length is unknown
 	ended   bool   // whether the end of the work was seen
 }
 
@@ -36,15 +36,19 @@ const maxLogEvents = 100_000
 
 // readActivities returns the activities in the logs of all nodes, sorted by start time.
 func readActivities(fsys fs.FS, ev *events) (all []activity) {
-	nodes, _ := fs.ReadDir(fsys, run.NodesDir) // a run may have been copied without its logs
+	// The error is ignored, because a run may have been copied without its logs.
+	nodes, _ := fs.ReadDir(fsys, run.NodesDir)
 	for _, node := range nodes {
 		if node.Name() == selector.Cache {
-			continue // clients see the cache's work only as downstream wait, which package diagnose measures
+			// Skip the cache: clients see its work only as a wait for a downstream service, which package diagnose
+			// measures.
+			continue
 		}
 		var logEvents []logEvent
 		for _, file := range nodelog.Of(fsys, node.Name()).Files() {
 			clock := ev.clock
-			_ = nodelog.Scan(fsys, file, func(e nodelog.Entry) { // a node may have only one of its two log files
+			// The error is ignored, because a node may have only one of its two log files.
+			_ = nodelog.Scan(fsys, file, func(e nodelog.Entry) {
 				message, details := splitMessage(e.Text)
 				l, ok := classify(message, details)
 				if !ok || len(logEvents) >= maxLogEvents {
@@ -130,7 +134,8 @@ func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []act
 		case isRecovery && starting:
 			add(m, prevStepEnd, false)
 		case !isRecovery && (lastEnd[m.kind] == 0 || m.at-lastEnd[m.kind] > second/2):
-			add(m, m.at, true) // the case above skips a second log line about the same end
+			// Only the end was logged. The condition above skips a second log line about the same end.
+			add(m, m.at, true)
 		}
 		delete(open, m.kind)
 		lastEnd[m.kind] = m.at

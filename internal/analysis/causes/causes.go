@@ -1,9 +1,9 @@
 // Package causes finds the causes of a slowdown other than a slow resource: the demand on a store (overload, a hot key,
 // large values) and the store's own work (background work, an election, recovery, refused requests).
 //
-// Such a cause also saturates resources, so the resource diagnosis of package diagnose blames the CPU or the disk for
-// it. Each detector therefore needs positive evidence in the history, the nodes' logs or their metrics, and lists the
-// resource suspects that take precedence over it.
+// Such a cause also saturates resources, so package diagnose, which looks for slow resources, blames the CPU or the
+// disk for it. Each detector therefore needs positive evidence in the history, the nodes' logs or their metrics. Each
+// also lists the slow resources that take precedence over its own cause.
 package causes
 
 import (
@@ -37,8 +37,8 @@ type Window struct {
 	Baseline []Span        // periods without a slowdown; empty if the run has none
 	Leader   string        // the leader at the start of the window, if known
 	Suspects []run.Suspect // the resources that package diagnose blames, strongest first
-	// Lead is the first suspect's fraction of all measured waiting time. It supplements that suspect's Share, which
-	// excludes the time that requests queued behind the resource.
+	// Lead is the fraction of all measured waiting time that the first suspect accounts for. It supplements that
+	// suspect's Share, which excludes the time that requests queued behind the resource.
 	Lead float64
 }
 
@@ -62,8 +62,8 @@ func Read(fsys fs.FS, table *history.Table) *Evidence {
 	return e
 }
 
-// detectors lists the cause detectors in order of precedence. A change in the load comes before the store's own work,
-// because it triggers that work. A load that was always heavy comes last.
+// detectors lists the functions that each detect one cause, in order of precedence. A change in the load comes before
+// the store's own work, because the change can trigger that work. A load that was always heavy comes last.
 var detectors = []func(*windowAnalysis) *run.Suspect{
 	(*windowAnalysis).detectRefusalsAtLimit, (*windowAnalysis).detectDiskError, (*windowAnalysis).detectRecovery,
 	(*windowAnalysis).detectHotKey, (*windowAnalysis).detectValueGrowth, (*windowAnalysis).detectRateIncrease,
@@ -71,8 +71,8 @@ var detectors = []func(*windowAnalysis) *run.Suspect{
 	(*windowAnalysis).detectLargeValues, (*windowAnalysis).detectSaturation, (*windowAnalysis).detectOtherRefusals,
 }
 
-// Explain returns the suspects of a window. If a detector finds a cause, the result is that cause followed by the
-// suspects in w.Suspects that cannot be its effects. Otherwise the result is w.Suspects.
+// Explain returns the suspected causes of the slowdown in w. If a detector finds a cause, the result is that cause,
+// followed by those suspects in w.Suspects that cannot be its effects. Otherwise the result is w.Suspects.
 func (e *Evidence) Explain(w Window) []run.Suspect {
 	if e == nil || w.length() <= 0 {
 		return w.Suspects
@@ -100,7 +100,7 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 	return q.withFailover()
 }
 
-// Groups of the culprits that the resource diagnosis reports.
+// These are groups of the root causes (culprits) that package diagnose reports for slow resources.
 var (
 	// outageCulprits cannot be caused by the load or by the store's own work.
 	outageCulprits = []string{run.CulpritDown, run.CulpritPause}
@@ -112,7 +112,7 @@ var (
 	internalCulprits = []string{run.CulpritGC, run.CulpritLocks, run.CulpritSerialization, run.CulpritBlocked}
 )
 
-// Confidence levels of a suspect.
+// These are the values of a suspect's confidence.
 const (
 	confidenceLikely   = 0.85 // the cause began with the slowdown, or affects exactly the slow requests
 	confidencePossible = 0.6  // the cause is present, and nothing else explains the slowdown better
@@ -139,8 +139,8 @@ func (e *Evidence) analyzeWindow(w Window) *windowAnalysis {
 	return q
 }
 
-// nearestBaseline returns up to 30 s of the baseline before w. If there is less than half a second, it adds up to 30 s
-// from after w.
+// nearestBaseline returns up to 30 s of the baseline periods that precede w. If those total less than half a second, it
+// adds up to 30 s from after w.
 func nearestBaseline(baseline []Span, w Span) (out []Span) {
 	const maxLength = 30 * second
 	var after []Span
@@ -162,8 +162,8 @@ func nearestBaseline(baseline []Span, w Span) (out []Span) {
 	return out
 }
 
-// blames reports whether the strongest resource suspect is in one of the groups and explains at least the given share
-// of the window. A suspect without a share counts as explaining all of it.
+// blames reports whether the strongest of the slow resources that package diagnose suspects is in one of the groups,
+// and explains at least the given share of the slowdown. A suspect without a share counts as explaining all of it.
 func (q *windowAnalysis) blames(share float64, groups ...[]string) bool {
 	if len(q.Suspects) == 0 {
 		return false
@@ -173,8 +173,8 @@ func (q *windowAnalysis) blames(share float64, groups ...[]string) bool {
 		(top.Share == nil || max(*top.Share, q.Lead) >= share)
 }
 
-// blamesOtherThan reports whether the strongest resource suspect explains at least half of the window and is a resource
-// that node does not use.
+// blamesOtherThan reports whether the strongest suspect explains at least half of the slowdown, and is a resource that
+// the given node does not use.
 func (q *windowAnalysis) blamesOtherThan(node string) bool {
 	return q.blames(0.5, run.Culprits) && q.Suspects[0].Node != node && !q.Suspects[0].Shared
 }

@@ -27,17 +27,19 @@ func secondsToNS(seconds float64) int64 { return int64(math.Round(seconds * 1e9)
 
 // A simulation models one node that serves the requests of 16 clients in arrival order.
 type simulation struct {
-	rate      func(t int64) int64                // requests per second at time t; 200 if nil
-	service   func(op *history.Op) int64         // service time of an operation in ns; 1 ms if nil
-	change    func(op *history.Op)               // if not nil, modifies an operation's key or outcome
-	size      func(t int64) (received, kept int) // bytes received and written to disk for one write at time t
+	rate    func(t int64) int64        // requests per second at time t; 200 if nil
+	service func(op *history.Op) int64 // service time of an operation in ns; 1 ms if nil
+	change  func(op *history.Op)       // if not nil, modifies an operation's key or outcome
+	// size returns the bytes that the node receives and writes to disk for one write at time t.
+	size      func(t int64) (received, kept int)
 	stalls    []Span
 	log       map[float64]string // log messages by their time in seconds
 	logNode   string             // the node that wrote the log; n1 if empty
 	events    []run.Event
 	stacks    []run.StackSample
 	valueSize int
-	cpus      float64
+	// cpus is the number of CPUs that the node keeps busy.
+	cpus float64
 }
 
 func (s simulation) evidence(t *testing.T) *Evidence {
@@ -80,7 +82,7 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 		if s.service != nil {
 			op.Return = free + s.service(&op)
 		}
-		if free = op.Return; op.Key == "hot" { // the hot key's extra latency does not delay other requests
+		if free = op.Return; op.Key == "hot" { // The hot key's extra latency does not delay other requests.
 			op.Return += 30 * millisecond
 		}
 		ops = append(ops, op)
@@ -124,7 +126,7 @@ func leaderAt(seconds float64, node string, term uint64) run.Event {
 	return run.Event{T: secondsToNS(seconds), Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Term: term})}
 }
 
-// downFor returns the events of n1 being down during s and restarting at its end.
+// downFor returns the events that show n1 as down during s and as restarted at the end of s.
 func downFor(s Span) []run.Event {
 	d := run.StoodData{How: run.NodeDown}
 	d.Start, d.End = s.From, s.To
@@ -133,7 +135,8 @@ func downFor(s Span) []run.Event {
 	}
 }
 
-// stepDuringSlowdown returns a function of time whose value is during within slowdownSpan, and normal otherwise.
+// stepDuringSlowdown returns a step function of time. Its value is the argument during inside slowdownSpan, and the
+// argument normal at all other times.
 func stepDuringSlowdown(normal, during int64) func(int64) int64 {
 	return func(t int64) int64 {
 		if slowdownSpan.contains(t) {
@@ -171,8 +174,9 @@ func TestExplain(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		simulation
-		window       Span   // slowdownSpan if zero; wholeRun is analyzed without a baseline
-		blamed, want string // the culprit passed in as the resource suspect, and the expected culprit
+		window Span // the period to explain; the default is slowdownSpan, and wholeRun has no baseline
+		// blamed is the root cause that is passed in as the suspected resource, and want is the expected root cause.
+		blamed, want string
 		wantEvidence string
 	}{
 		{name: "nothing"},

@@ -10,9 +10,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// loadShare returns the share of the window's latency that a cause in the load explains. With a baseline, that is all
-// latency above the baseline's. Without one, it is the larger of the share spent waiting for a free client and the
-// summed shares of the resource suspects.
+// loadShare returns the fraction of the window's latency that is explained if the load is the cause. With a baseline,
+// that is all latency above the baseline's. Without a baseline, it is the fraction spent waiting for a free client, or
+// the sum of the shares of the suspected resources if that is larger.
 func (q *windowAnalysis) loadShare() float64 {
 	if q.baselineLoad != nil {
 		return q.shareOf(q.impact.total)
@@ -28,8 +28,8 @@ func (q *windowAnalysis) loadShare() float64 {
 // higherMedian returns the median of the reads or of the writes, whichever is higher.
 func higherMedian(h *[2]stats.Hist) int64 { return max(h[0].Quantile(0.5), h[1].Quantile(0.5)) }
 
-// onset returns the first part of the window. A change in the load that caused a slowdown is visible there. Later, the
-// load may be back to normal while the queue drains.
+// onset returns the first part of the window, in which a change in the load that caused the slowdown is visible. In the
+// later part, the load may be back to normal while the queue drains.
 func (q *windowAnalysis) onset() Span {
 	return Span{q.From, q.From + min(q.length(), max(q.length()/2, second))}
 }
@@ -96,7 +96,8 @@ func (q *windowAnalysis) detectSaturation() *run.Suspect {
 	return s
 }
 
-// addDropped adds the number of dropped requests to the evidence: the offered rate was higher than the history shows.
+// addDropped adds the number of requests that the load generator dropped to the evidence of s. Dropped requests mean
+// that the offered rate was higher than the history shows.
 func (q *windowAnalysis) addDropped(s *run.Suspect) {
 	if n := q.events().dropped; n > 0 {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%d more requests of the run found the clients' queue full", n))
@@ -114,7 +115,7 @@ func (q *windowAnalysis) deviceIsFast() bool {
 		5*latency.Now < float64(higherMedian(&q.load.service))
 }
 
-// slowDeviceLatency is the latency, in ns, from which a disk or a link counts as slow under any load.
+// slowDeviceLatency is the latency, in ns, at or above which a disk or a link counts as slow under any load.
 const slowDeviceLatency = 10e6
 
 func perSecond(v float64) string { return fmt.Sprintf("%.0f/s", v) }
@@ -141,7 +142,7 @@ func (q *windowAnalysis) detectHotKey() *run.Suspect {
 	}
 	hot, others := q.serviceTimes(key)
 	slower := others > 0 && hot >= 2*others
-	// The key's share rose with the slowdown, but the request rate did not.
+	// rose is true if the key's share rose with the slowdown while the request rate did not.
 	rose := q.baselineLoad != nil && now.rate(now.offered) < 1.5*q.baselineLoad.rate(q.baselineLoad.offered)
 	confidence := confidenceLikely
 	switch {
@@ -170,8 +171,9 @@ func (q *windowAnalysis) detectHotKey() *run.Suspect {
 	return s
 }
 
-// serviceTimes returns the median service time of key and of the other keys, for the reads or the writes, whichever
-// differ more. It excludes the wait for a free client, which affects all keys alike. 0 means unknown.
+// serviceTimes returns the median service time, in ns, of the given key and of all other keys. It compares the reads or
+// the writes, whichever differ more. Service time excludes the wait for a free client, which affects all keys alike.
+// Both results are 0 if there are too few operations.
 func (q *windowAnalysis) serviceTimes(key string) (hot, others int64) {
 	var ofKey, ofOthers [2]stats.Hist
 	for op := range q.table.During(q.From, q.To) {
@@ -196,8 +198,8 @@ func (q *windowAnalysis) serviceTimes(key string) (hot, others int64) {
 
 // Thresholds for the size of a value, in bytes.
 const (
-	notableValueSize = 8 << 10  // can slow down a store whose values were smaller before
-	largeValueSize   = 64 << 10 // costs more than a request's fixed overhead in any store
+	notableValueSize = 8 << 10  // Values of this size can slow down a store whose values were smaller before.
+	largeValueSize   = 64 << 10 // Values of this size cost more than a request's fixed overhead in any store.
 )
 
 // detectValueGrowth finds writes that became much larger with the slowdown. The history has no sizes, so it estimates
@@ -219,7 +221,8 @@ func (q *windowAnalysis) detectValueGrowth() *run.Suspect {
 		m.growth(writtenBytes, onset) < received/2 {
 		return nil
 	}
-	// the baseline had hardly any writes, so only the read/write mix may have changed
+	// If the baseline had hardly any writes, only the ratio of reads to writes may have changed, so require larger
+	// values.
 	if q.baselineLoad.writes < minOps/2 && size < largeValueSize/2 {
 		return nil
 	}
@@ -231,12 +234,14 @@ func (q *windowAnalysis) detectValueGrowth() *run.Suspect {
 
 // detectLargeValues finds values that were large from the start, unless a fixed link delay explains the latency.
 func (q *windowAnalysis) detectLargeValues() *run.Suspect {
-	changed := q.baselineLoad != nil && len(q.Suspects) > 0 // a resource became slower while the values stayed the same size
+	// changed is true if a resource became slower while the values stayed the same size.
+	changed := q.baselineLoad != nil && len(q.Suspects) > 0
 	if changed || q.blames(0.3, outageCulprits, externalCulprits) || q.blames(0.5, []string{run.CulpritLocks}) {
 		return nil
 	}
 	size := float64(q.events().valueSize)
-	if size == 0 && q.load.writes >= minOps { // an external load tool does not report its value size
+	// Estimate the value size for an external load tool, which does not report it.
+	if size == 0 && q.load.writes >= minOps {
 		size = q.metrics().growth(clientBytes, q.Span) / q.load.writes
 	}
 	if size < largeValueSize {
@@ -249,7 +254,8 @@ func (q *windowAnalysis) detectLargeValues() *run.Suspect {
 	s := q.newSuspect(run.CulpritLargeValues, confidencePossible, q.loadShare(),
 		fmt.Sprintf("values had %s each, %s/s in all",
 			formatBytes(size), formatBytes(size*q.load.rate(q.load.offered))))
-	// the time is spread over many resources, and only the link delay is independent of the value size
+	// Without a suspected resource, the time is spread over many resources. Only the link delay does not depend on the
+	// value size.
 	if len(q.Suspects) == 0 {
 		*s.Share = 1 - fixed
 	}

@@ -22,7 +22,7 @@ type events struct {
 }
 
 func readEvents(fsys fs.FS) *events {
-	all, _ := run.ReadEvents(fsys) // package diagnose reports a damaged events file
+	all, _ := run.ReadEvents(fsys) // The error is ignored, because package diagnose reports a damaged events file.
 	out := &events{clock: nodelog.ClockOf(all, 0), starts: map[string][]int64{}, exits: map[string][]int64{}}
 	type leader struct {
 		node string
@@ -42,7 +42,8 @@ func readEvents(fsys fs.FS) *events {
 			out.oomKills = append(out.oomKills, e)
 		case run.NodeStarted:
 			out.starts[e.Node] = append(out.starts[e.Node], e.T)
-			out.stalls = append(out.stalls, Span{e.T, e.T}) // a quick restart has no event for its downtime
+			// Count each start as a stall, because a quick restart has no event for its downtime.
+			out.stalls = append(out.stalls, Span{e.T, e.T})
 		case run.LeaderChanged:
 			d, err := run.Unpack[run.LeaderData](e)
 			if err != nil || e.Node == "" {
@@ -50,7 +51,7 @@ func readEvents(fsys fs.FS) *events {
 			}
 			shard := *cmp.Or(d.Shard, new(0))
 			now := leader{e.Node, d.Term}
-			// the same leader and term means that the leader only missed a poll
+			// If the leader and the term are unchanged, the leader only missed a poll, and there was no election.
 			if before, known := leaders[shard]; known && before != now {
 				out.leaderChanges = append(out.leaderChanges, activity{Span: Span{e.T, e.T}, node: e.Node})
 			}

@@ -6,7 +6,8 @@ import (
 	"brownout/internal/history"
 )
 
-// An impact holds the client impact in a window, in time steps by the operations' due times.
+// An impact holds the latency that clients suffered in a window. Operations are grouped into time steps by their due
+// times.
 type impact struct {
 	Span
 	step  int64
@@ -14,12 +15,13 @@ type impact struct {
 	total impactSum
 }
 
-// An impactSum is the summed client impact of a set of operations.
+// An impactSum holds the summed latencies of a set of operations.
 type impactSum struct {
 	ops     float64
 	latency float64 // total latency, in ns
 	excess  float64 // total latency above the typical latency, in ns
-	// sum of log2(latency / twice the typical latency), so that a few timeouts cannot outweigh many slow requests
+	// logSlowdown is the sum of log2(latency / twice the typical latency). The logarithm keeps a few timeouts from
+	// outweighing many slow requests.
 	weight     float64
 	lastReturn int64 // time of the latest response
 }
@@ -32,7 +34,7 @@ func (h *impactSum) add(o impactSum) {
 	h.lastReturn = max(h.lastReturn, o.lastReturn)
 }
 
-// minFailureLatency is the minimum latency charged to a failed operation.
+// minFailureLatency is the minimum latency that a failed operation counts as having had.
 const minFailureLatency = 100 * millisecond
 
 func (q *windowAnalysis) measureImpact() *impact {
@@ -62,8 +64,8 @@ func (q *windowAnalysis) measureImpact() *impact {
 	return m
 }
 
-// affectedBy returns the impact on the operations that were due during the spans, or while the queue behind a span
-// drained. It excludes operations that were due long before a span began.
+// affectedBy returns the summed latencies of the operations that were due during the spans, or while the queue that
+// built up in a span drained. It excludes operations that were due long before a span began.
 func (m *impact) affectedBy(spans []Span) (sum impactSum) {
 	counted := make([]bool, len(m.steps))
 	for _, s := range spans {
@@ -97,8 +99,9 @@ func (m *impact) during(s Span) (sum impactSum) {
 	return sum
 }
 
-// drainedAt returns the time at which the queue that existed at t had drained. The queue lasts while operations are due
-// before the earlier ones finish, and while their latency keeps falling. Latency that stays high has another cause.
+// drainedAt returns the time at which the queue that existed at t had drained. The queue lasts as long as new
+// operations are due before earlier operations finish, and their latency keeps falling. If latency stays high, it has
+// another cause.
 func (m *impact) drainedAt(t int64) int64 {
 	const stride, minFall = 100 * millisecond, 0.1 // minFall is in ns of latency per ns of elapsed time
 	queue := m.during(Span{t - stride, t})
@@ -114,7 +117,8 @@ func (m *impact) drainedAt(t int64) int64 {
 	return t
 }
 
-// shareOf returns h's share of the window's added latency, or of its total latency if there is no baseline.
+// shareOf returns the fraction of the window's added latency that the operations in h account for. If there is no
+// baseline, it returns their added latency as a fraction of the window's total latency.
 func (q *windowAnalysis) shareOf(h impactSum) float64 {
 	if q.baselineLoad == nil {
 		return h.excess / max(q.impact.total.latency, 1)
@@ -122,8 +126,8 @@ func (q *windowAnalysis) shareOf(h impactSum) float64 {
 	return h.excess / max(q.impact.total.excess, 1)
 }
 
-// accountsFor reports whether the slowdown is confined to the operations in h: they have at least half of the impact,
-// and the window's other operations were few or much faster.
+// accountsFor reports whether the slowdown is confined to the operations in h: they account for at least half of the
+// added latency, and the window's other operations were few or much faster.
 func (q *windowAnalysis) accountsFor(h impactSum) bool {
 	all := q.impact.total
 	if q.shareOf(h) < 0.5 || h.weight < 0.5*all.weight {
@@ -133,7 +137,7 @@ func (q *windowAnalysis) accountsFor(h impactSum) bool {
 	return others < 0.1*all.ops || (all.weight-h.weight)/others < 0.4*h.weight/h.ops
 }
 
-// outageAround returns the longest period near t in which no operation of a class (see [classOf]) succeeded.
+// outageAround returns the longest period near t in which no read (class 0) or no write (class 1) succeeded.
 func (e *Evidence) outageAround(t int64, class int) Span {
 	const reach, step, slack = 60 * second, 2 * millisecond, 100 * millisecond
 	near := Span{t - reach, t + reach}
@@ -162,7 +166,8 @@ func (e *Evidence) outageAround(t int64, class int) Span {
 	return longest
 }
 
-// outage calls [Evidence.outageAround] for writes, or for reads if the load has hardly any writes.
+// outage returns the longest period near t in which no write succeeded. If the load has hardly any writes, it considers
+// the reads instead.
 func (q *windowAnalysis) outage(t int64) Span {
 	if q.load.writes < 0.05*q.load.offered {
 		return q.outageAround(t, 0)

@@ -32,6 +32,7 @@ type opCounts struct {
 // queuedThreshold is the wait for a free client above which an operation counts as queued.
 const queuedThreshold = 20 * millisecond
 
+// measure returns the statistics of the load in the given periods.
 func (e *Evidence) measure(spans ...Span) *loadStats {
 	const step = second / 2
 	l := &loadStats{}
@@ -97,10 +98,11 @@ func (e *Evidence) Rates(s Span) (offered, served float64) {
 // Backlog reports whether the store served clearly less than it was offered in a period.
 func (e *Evidence) Backlog(s Span) bool { return e != nil && s.length() > 0 && e.measure(s).backlog() }
 
-// A frequencyCounter finds the most frequent string in a stream with the Misra-Gries algorithm. A count is too low by
-// at most 1/maxCounters of the length of the stream.
+// A frequencyCounter finds the most frequent string in a stream with the Misra-Gries algorithm. Each count
+// underestimates the true count by at most the length of the stream divided by maxCounters.
 type frequencyCounter struct{ counts map[string]*float64 }
 
+// maxCounters is the number of distinct strings that a frequencyCounter tracks at once.
 const maxCounters = 64
 
 func (t *frequencyCounter) add(text string) {

@@ -25,7 +25,8 @@ type metrics struct {
 
 func readMetrics(fsys fs.FS) *metrics {
 	m := &metrics{counters: map[string][]*counter{}}
-	_ = run.ReadSeries(fsys, func(s run.Series) run.Sink { // package diagnose reports a damaged telemetry file
+	// The error is ignored, because package diagnose reports a damaged telemetry file.
+	_ = run.ReadSeries(fsys, func(s run.Series) run.Sink {
 		switch name := s.Source + "." + s.Name; {
 		case s.Source == run.LinkSource && strings.HasSuffix(name, "_ns"):
 			lowest := new(math.Inf(1))

@@ -18,13 +18,13 @@ func lazyRegexp(expr string) func() *regexp.Regexp {
 // maxMatchBytes is the number of leading bytes of a message that patterns are matched against.
 const maxMatchBytes = 400
 
-// An edge indicates whether a log line marks the beginning or the end of some work.
+// An edge indicates whether a log line marks the beginning or the end of a store's work, such as a snapshot.
 type edge int
 
 const (
 	edgeBegin edge = iota + 1
 	edgeEnd
-	edgeReady // the node accepts requests again, which ends a recovery shown by an earlier line
+	edgeReady // edgeReady marks that the node accepts requests again. It ends a recovery that an earlier line showed.
 )
 
 // A workKind is a kind of work that stores log, with the patterns that recognize it.
@@ -35,7 +35,7 @@ type workKind struct {
 	begin, end func() *regexp.Regexp
 }
 
-// Most stores use the same verbs for background work.
+// These patterns match the beginning and the end of background work, for which most stores log the same verbs.
 var (
 	workBeginPattern = lazyRegexp(`\b(start|begin|trigger|creating|taking|sending|saving|writing|running|initiat)` +
 		`|\b(defragmenting|compacting|snapshotting|rewriting|checkpointing|vacuuming)\b|compact tree`)
@@ -43,8 +43,8 @@ var (
 		`|\b(defragmented|compacted|rewritten)\b|automatic (aggressive )?vacuum`)
 )
 
-// workKinds are tried in order. Recovery is first, because loading a snapshot is recovery while writing one is
-// background work.
+// workKinds lists the kinds of work that are recognized in logs, in the order in which they are tried. Recovery is
+// first, because loading a snapshot is recovery whereas writing a snapshot is background work.
 var workKinds = []workKind{
 	{
 		run.CulpritRecovery, "recovery",
@@ -79,7 +79,8 @@ var workKinds = []workKind{
 	},
 }
 
-// failureKinds are errors that make a node exit or step down. They have no patterns: any one of their words is enough.
+// failureKinds lists the logged errors that make a node exit or step down. They have no patterns, because a line
+// matches if it contains any of their words.
 var failureKinds = []workKind{
 	{
 		culprit: run.CulpritDisk, name: "I/O error",
@@ -110,7 +111,7 @@ type logLine struct {
 func classify(message, details string) (l logLine, ok bool) {
 	message = message[:min(len(message), maxMatchBytes)]
 	details = details[:min(len(details), maxMatchBytes)]
-	// drop statistics in parentheses, which mention other kinds of work
+	// Drop the statistics in parentheses, because they mention other kinds of work.
 	text, _, _ := strings.Cut(strings.ToLower(message), " (")
 	if strings.Contains(text, "ready") && readyPattern().MatchString(text) {
 		return logLine{kind: &workKinds[0], edge: edgeReady}, true
@@ -146,8 +147,8 @@ func containsAny(text string, words []string) bool {
 	return false
 }
 
-// longestDuration returns the longest duration that text reports, in ns. The first would not do, because PostgreSQL
-// lists the parts before the total.
+// longestDuration returns the longest duration that text reports, in ns. The first duration is not always the total,
+// because PostgreSQL lists the parts before the total.
 func longestDuration(text string) (took int64) {
 	for _, m := range durationPattern().FindAllStringSubmatch(text, 16) {
 		unit := m[2]

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A refusal classifies an operation's error.
+// A refusal indicates whether an operation's error means that the store refused the operation, and why.
 type refusal int
 
 const (
@@ -18,11 +18,13 @@ const (
 )
 
 var (
+	// limitError matches the errors with which a store enforces a quota, a limit or a setting.
 	limitError = lazyRegexp(`(?i)\bOOM\b|maxmemory|quota|no space|disk (is )?full` +
 		`|(database|storage|store) (or disk )?is full|out of (memory|disk|space)` +
 		`|insufficient (storage|resources)|(space|bytes|messages|limits?|size) exceeded` +
 		`|too (large|big|many (clients|connections))|larger than max|exceeds? (the )?max|max(imum)? (number|payload)` +
 		`|MISCONF|read.only (transaction|mode)|rate.limit|permission denied|NOPERM|NOAUTH|not authori[sz]ed`)
+	// symptomError matches the errors that are not refusals, such as timeouts, lost connections and elections.
 	symptomError = lazyRegexp(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer|no (response|responders)` +
 		`|connection|connect:|\bconn\b|\bdial|\bEOF\b|broken pipe|unreachable|no route|closed|transport|session` +
 		`|leader|quorum|election|primary|master|\bMOVED\b|redirect|CLUSTERDOWN|TRYAGAIN|read.?only replica` +
@@ -95,7 +97,7 @@ func (e *Evidence) Refusals() (spans []Span) {
 	return spans
 }
 
-// refusalStats describes the operations of one class that a store refused.
+// refusalStats describes either the reads or the writes that a store refused.
 type refusalStats struct {
 	Span
 	count, share    float64 // share is count as a fraction of the operations sent
@@ -103,8 +105,8 @@ type refusalStats struct {
 	messages, nodes frequencyCounter
 }
 
-// countRefused counts the refusals of kind minKind or higher during s. It returns those of the reads or of the writes,
-// whichever has the larger share refused.
+// countRefused counts the operations in s whose refusal is of kind minKind or higher. It returns the statistics of the
+// reads or of the writes, whichever had the larger fraction refused.
 func (e *Evidence) countRefused(s Span, minKind refusal) *refusalStats {
 	all := [2]*refusalStats{{className: "reads"}, {className: "writes"}}
 	var sent [2]float64
@@ -138,8 +140,8 @@ func (e *Evidence) countRefused(s Span, minKind refusal) *refusalStats {
 	return all[1]
 }
 
-// detectRefusalsAtLimit finds a store that rejects operations because of a limit. Clients that retry those operations
-// queue, which looks like any other bottleneck.
+// detectRefusalsAtLimit finds a store that rejects operations because of a limit. When clients retry those operations,
+// requests queue up, which looks like any other bottleneck.
 func (q *windowAnalysis) detectRefusalsAtLimit() *run.Suspect {
 	if q.blames(0.5, outageCulprits) {
 		return nil
@@ -147,8 +149,8 @@ func (q *windowAnalysis) detectRefusalsAtLimit() *run.Suspect {
 	return q.refusalSuspect(refusedByLimit, confidenceLikely)
 }
 
-// detectOtherRefusals finds errors that no resource explains. A slow store also sheds load, so a resource suspect takes
-// precedence.
+// detectOtherRefusals finds error replies that no slow resource explains. A slow store also sheds load, so a suspected
+// resource takes precedence.
 func (q *windowAnalysis) detectOtherRefusals() *run.Suspect {
 	slow := q.baselineLoad != nil && q.load.latency[1].Quantile(0.5) > 2*q.baselineLoad.latency[1].Quantile(0.5)
 	if q.blames(0.3, outageCulprits) ||

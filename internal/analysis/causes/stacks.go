@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A workFunction matches the functions that do a kind of background work.
+// A workFunction is a pattern for the names of the functions that do one kind of background work, such as compaction.
 type workFunction struct {
 	kindName string
 	pattern  func() *regexp.Regexp
@@ -20,7 +20,8 @@ var workFunctions = []workFunction{
 	{"vacuum", lazyRegexp(`(?i)vacuum`)},
 	{"defragmentation", lazyRegexp(`(?i)defrag`)},
 	{"log rewrite", lazyRegexp(`rewriteAppendOnly`)},
-	{"compaction", lazyRegexp(`Compaction`)}, // the kernel's memory compaction is in lower case
+	// The match is case-sensitive to exclude the kernel's memory compaction, whose functions are in lower case.
+	{"compaction", lazyRegexp(`Compaction`)},
 	{"checkpoint", lazyRegexp(`(?i)checkpoint`)},
 	{"snapshot", lazyRegexp(`rdbSave|(?i:(take|save|run|create|write|send)_?snapshot)`)},
 }
@@ -36,7 +37,7 @@ func sampledWork(fsys fs.FS) (all []activity) {
 	latest := map[key]int{} // index into all of the latest activity for each key
 	for sample, err := range run.Stacks(fsys) {
 		if err != nil {
-			break // package diagnose reports a damaged stacks file
+			break // The error is ignored, because package diagnose reports a damaged stacks file.
 		}
 		spent := make([]int64, len(workFunctions))
 		names := make([]string, len(workFunctions))

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// activities returns the logged activities with the given culprit that overlap s.
+// activities returns the activities in the nodes' logs that overlap s and belong to the given root cause.
 func (e *Evidence) activities(culprit string, s Span) (out []activity) {
 	for _, a := range e.loggedWork() {
 		if a.culprit == culprit && a.touches(s) {
@@ -34,14 +34,14 @@ func (q *windowAnalysis) detectBackgroundWork() *run.Suspect {
 	if q.blames(0.3, outageCulprits, []string{run.CulpritDownstream}) {
 		return nil
 	}
-	// Work that ran mostly outside the window, such as a spread checkpoint, is not the cause.
+	// Work that ran mostly outside the window, such as a checkpoint that is spread over a long time, is not the cause.
 	outsideWindow := func(a activity) bool { return !a.touches(q.Span) || a.overlap(q.widen(second)) < a.length()/3 }
 	work := slices.DeleteFunc(q.activities(run.CulpritBackground, q.Span), outsideWindow)
 	timed := slices.DeleteFunc(slices.Clone(work), func(a activity) bool { return a.instant })
 	confidence := confidenceLikely
 	if !q.accountsFor(q.impact.affectedBy(spansOf(timed))) {
-		// Fall back to less precise evidence. Stack samples time the work only to the second, and a single log line can
-		// be timed only by the stall around it.
+		// Fall back to less precise evidence. Stack samples give the time of the work only to the second. For work with
+		// a single log line, the stall around that line is taken as its duration.
 		if q.blames(0.3, externalCulprits, internalCulprits, []string{run.CulpritNetwork}) {
 			return nil
 		}
@@ -62,7 +62,7 @@ func (q *windowAnalysis) detectBackgroundWork() *run.Suspect {
 	}
 	main := q.mostHarmful(timed)
 	if baselineRuns := q.countInBaseline(main); baselineRuns > 0 || q.blames(0.5, externalCulprits) {
-		// A slow resource stretches routine work until it covers the whole window.
+		// A slow resource can prolong routine work until it covers the whole window. The resource is then the cause.
 		covers := affected.ops > 0.8*q.impact.total.ops
 		if covers && baselineRuns > 1 && len(timed) > 2 &&
 			q.blames(0.5, deviceCulprits, externalCulprits, internalCulprits) {
@@ -90,8 +90,8 @@ func (q *windowAnalysis) countInBaseline(a activity) (n int) {
 	return n
 }
 
-// mostHarmful returns the activity with the largest client impact. Replicas often do the same work at the same time, so
-// it favors the node that serves the clients.
+// mostHarmful returns the activity that added the most latency. Replicas often do the same work at the same time, so it
+// favors the node that serves the clients.
 func (q *windowAnalysis) mostHarmful(all []activity) activity {
 	serving, _ := q.load.nodes.top()
 	harm := func(a activity) float64 {
@@ -162,8 +162,8 @@ func (q *windowAnalysis) detectRecovery() *run.Suspect {
 	for _, s := range q.events().stalls {
 		down = max(down, s.overlap(outage))
 	}
-	// Without a restart, this is a new leader applying its log, and a slow disk or link is the better explanation.
-	// Several restarts are a crash loop, which counts as downtime.
+	// If the node did not restart, it is a new leader that applies its log, and a slow disk or link is the better
+	// explanation. If it restarted several times, it is in a crash loop, which counts as downtime.
 	starts := q.startsIn(main.node, outage.widen(second/4))
 	if replay < max(minRecoveryTime, down, outage.length()*2/5) || starts > 1 || (starts == 0 && len(q.Suspects) > 0) {
 		return nil
@@ -198,8 +198,8 @@ func (e *Evidence) startsIn(node string, s Span) (n int) {
 	return n
 }
 
-// maxHandoverTime is the longest time without a leader that counts as a voluntary handover. No typical failure detector
-// expires that quickly.
+// maxHandoverTime is the longest time without a leader that counts as a voluntary transfer of leadership. Typical
+// failure detectors need longer than this to notice a failed leader.
 const maxHandoverTime = 400 * millisecond
 
 // maxShutdownTime is how long a leader may take to exit after handing over its leadership.
@@ -223,8 +223,10 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 			waits, leaderless, longest = append(waits, wait), leaderless+wait.length(), max(longest, wait.length())
 		}
 	}
-	unstable := q.baselineLoad == nil && len(won) >= 3 // the election timeouts are too short for the cluster's normal delays
-	failed := longest > maxHandoverTime && !unstable   // the old leader did not hand over
+	// unstable is true if the election timeouts appear to be too short for the cluster's normal delays.
+	unstable := q.baselineLoad == nil && len(won) >= 3
+	// failed is true if the old leader failed instead of handing over its leadership.
+	failed := longest > maxHandoverTime && !unstable
 	if failed && q.blames(0.1, deviceCulprits, []string{run.CulpritCPU}) {
 		return nil
 	}
@@ -260,7 +262,8 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 	return s
 }
 
-// withFailover adds the election that followed a node's outage to the evidence of that outage.
+// withFailover returns the window's suspects. If the strongest suspect is a node's outage, it adds the election that
+// followed to that suspect's evidence.
 func (q *windowAnalysis) withFailover() []run.Suspect {
 	if !q.blames(0, outageCulprits) {
 		return q.Suspects
@@ -285,8 +288,8 @@ func (e *Evidence) anyNodeStalled(s Span) bool {
 	return slices.ContainsFunc(e.events().stalls, s.widen(second/4).touches)
 }
 
-// Handovers returns the short periods in which writes waited for a new leader although no node was down. They are too
-// short to stand out in a percentile of a longer window.
+// Handovers returns the short periods in which writes waited for a new leader although no node was down. Such periods
+// are too short to show in a latency percentile over a longer time.
 func (e *Evidence) Handovers() (spans []Span) {
 	if e == nil {
 		return nil
