@@ -13,20 +13,20 @@ import (
 	"brownout/internal/selector"
 )
 
-// An activity is a period of the store's own work, such as a snapshot or an election, as seen in a node's log or stack
+// An storeActivity is a period of the store's own work, such as a snapshot or an election, as seen in a node's log or stack
 // samples.
-type activity struct {
+type storeActivity struct {
 	Span
 	*workKind
-	node    string
-	source  string // a sentence that cites the log message or the function that shows the work
-	instant bool   // whether the log has only the start or only the end of the work, so that its length is unknown
-	ended   bool   // whether the end of the work was seen
+	node          string
+	evidenceText  string // a sentence that cites the log message or the function that shows the work
+	lengthUnknown bool   // whether the log has only the start or only the end of the work, so that its length is unknown
+	ended         bool   // whether the end of the work was seen
 }
 
 // A logEvent is a classified log line with its time and a short quote.
 type logEvent struct {
-	logLine
+	classifiedLogLine
 	at    int64
 	quote string
 }
@@ -34,8 +34,8 @@ type logEvent struct {
 // maxLogEvents bounds the number of log lines that are kept for each node.
 const maxLogEvents = 100_000
 
-// readActivities returns the activities in the logs of all nodes, sorted by start time.
-func readActivities(fsys fs.FS, ev *events) (all []activity) {
+// readActivitiesFromLogs returns the activities in the logs of all nodes, sorted by start time.
+func readActivitiesFromLogs(fsys fs.FS, ev *runEvents) (all []storeActivity) {
 	// The error is ignored, because a run may have been copied without its logs.
 	nodes, _ := fs.ReadDir(fsys, run.NodesDir)
 	for _, node := range nodes {
@@ -50,32 +50,32 @@ func readActivities(fsys fs.FS, ev *events) (all []activity) {
 			// The error is ignored, because a node may have only one of its two log files.
 			_ = nodelog.Scan(fsys, file, func(e nodelog.Entry) {
 				message, details := splitMessage(e.Text)
-				l, ok := classify(message, details)
+				l, ok := classifyLogMessage(message, details)
 				if !ok || len(logEvents) >= maxLogEvents {
 					return
 				}
 				at, coarse, ok := clock.Time(e.Text)
-				if coarse && l.edge != edgeBegin && l.took == 0 {
+				if coarse && l.boundary != workBegins && l.duration == 0 {
 					at += 1e9
 				}
 				if ok {
-					logEvents = append(logEvents, logEvent{l, int64(at), quoteOf(message)})
+					logEvents = append(logEvents, logEvent{l, int64(at), shortenLogMessage(message)})
 				}
 			})
 		}
 		slices.SortStableFunc(logEvents, func(a, b logEvent) int { return cmp.Compare(a.at, b.at) })
 		all = append(all, pairLogEvents(node.Name(), logEvents, ev.starts[node.Name()])...)
 	}
-	slices.SortStableFunc(all, func(a, b activity) int { return cmp.Compare(a.From, b.From) })
+	slices.SortStableFunc(all, func(a, b storeActivity) int { return cmp.Compare(a.From, b.From) })
 	return all
 }
 
-// logPrefix matches the text before the message of a plain-text log line: process ID, timestamp, thread and level.
-var logPrefix = lazyRegexp(`^.{0,30}\d\d:\d\d:\d\d\S*( +(UTC|\[\S*\]|\[[^\]]*\]|[A-Z]{3,7}:?|org\.\S+|[-.*#]))* +`)
+// logPrefixPattern matches the text before the message of a plain-text log line: process ID, timestamp, thread and level.
+var logPrefixPattern = lazyRegexp(`^.{0,30}\d\d:\d\d:\d\d\S*( +(UTC|\[\S*\]|\[[^\]]*\]|[A-Z]{3,7}:?|org\.\S+|[-.*#]))* +`)
 
-// quoteOf returns a log message without its prefix, shortened for use as evidence.
-func quoteOf(message string) string {
-	message = logPrefix().ReplaceAllString(message[:min(len(message), maxMatchBytes)], "")
+// shortenLogMessage returns a log message without its prefix, shortened for use as evidence.
+func shortenLogMessage(message string) string {
+	message = logPrefixPattern().ReplaceAllString(message[:min(len(message), maxMatchBytes)], "")
 	if len(message) > 120 {
 		message = message[:120] + "…"
 	}
@@ -87,12 +87,12 @@ func quoteOf(message string) string {
 //
 // A starting store logs each step of its recovery when the step ends, so such a line covers the time since the previous
 // step. An election between two steps does not count as recovery.
-func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []activity) {
+func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []storeActivity) {
 	open := map[*workKind]logEvent{}
 	lastEnd := map[*workKind]int64{}
 	add := func(m logEvent, from int64, instant bool) {
 		source := fmt.Sprintf("%s logged %q", node, m.quote)
-		out = append(out, activity{Span{from, m.at}, m.kind, node, source, instant, m.edge != edgeBegin})
+		out = append(out, storeActivity{Span{from, m.at}, m.kind, node, source, instant, m.boundary != workBegins})
 	}
 	flushUnfinished := func() {
 		for _, m := range slices.SortedFunc(maps.Values(open), func(a, b logEvent) int {
@@ -115,7 +115,7 @@ func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []act
 		begun, isOpen := open[m.kind]
 		isRecovery := m.kind.culprit == run.CulpritRecovery
 		switch {
-		case m.edge == edgeBegin:
+		case m.boundary == workBegins:
 			if isOpen && m.at-begun.at > second && !isRecovery {
 				add(begun, begun.at, true)
 				isOpen = false
@@ -124,13 +124,13 @@ func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []act
 				open[m.kind] = m
 			}
 			continue
-		case m.edge == edgeReady && !recovering && !isOpen:
-		case isOpen && m.took > 0:
-			add(m, min(begun.at, m.at-m.took), false)
+		case m.boundary == nodeBecomesReady && !recovering && !isOpen:
+		case isOpen && m.duration > 0:
+			add(m, min(begun.at, m.at-m.duration), false)
 		case isOpen:
 			add(m, begun.at, false)
-		case m.took > 0:
-			add(m, m.at-m.took, false)
+		case m.duration > 0:
+			add(m, m.at-m.duration, false)
 		case isRecovery && starting:
 			add(m, prevStepEnd, false)
 		case !isRecovery && (lastEnd[m.kind] == 0 || m.at-lastEnd[m.kind] > second/2):
@@ -140,7 +140,7 @@ func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []act
 		delete(open, m.kind)
 		lastEnd[m.kind] = m.at
 		prevStepEnd = m.at
-		starting = starting && m.edge != edgeReady
+		starting = starting && m.boundary != nodeBecomesReady
 		recovering = starting && (recovering || isRecovery)
 	}
 	flushUnfinished()

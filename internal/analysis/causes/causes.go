@@ -45,20 +45,20 @@ type Window struct {
 // Evidence gives access to a run's records of its load and of the store's own work. Each source is read when it is
 // first needed, and an unreadable source is treated as empty. A nil *Evidence is valid and finds no cause.
 type Evidence struct {
-	table      *history.Table
-	events     func() *events
-	metrics    func() *metrics
-	loggedWork func() []activity // activities found in the nodes' logs
-	stackWork  func() []activity // activities found in the stack samples
+	table            *history.Table
+	events           func() *runEvents
+	metrics          func() *nodeMetrics
+	loggedActivities func() []storeActivity // activities found in the nodes' logs
+	stackActivities  func() []storeActivity // activities found in the stack samples
 }
 
 // Read returns the evidence of a run. table holds its measured operations and must stay open.
 func Read(fsys fs.FS, table *history.Table) *Evidence {
 	e := &Evidence{table: table}
-	e.events = sync.OnceValue(func() *events { return readEvents(fsys) })
-	e.metrics = sync.OnceValue(func() *metrics { return readMetrics(fsys) })
-	e.loggedWork = sync.OnceValue(func() []activity { return readActivities(fsys, e.events()) })
-	e.stackWork = sync.OnceValue(func() []activity { return sampledWork(fsys) })
+	e.events = sync.OnceValue(func() *runEvents { return readEvents(fsys) })
+	e.metrics = sync.OnceValue(func() *nodeMetrics { return readMetrics(fsys) })
+	e.loggedActivities = sync.OnceValue(func() []storeActivity { return readActivitiesFromLogs(fsys, e.events()) })
+	e.stackActivities = sync.OnceValue(func() []storeActivity { return readActivitiesFromStacks(fsys) })
 	return e
 }
 
@@ -81,7 +81,7 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 		return suspects
 	}
 	q := e.analyzeWindow(w)
-	if q.load.offered < minOps {
+	if q.load.offered < minSampleOps {
 		return w.Suspects
 	}
 	for _, detect := range detectors {
@@ -97,7 +97,7 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 		}
 		return out
 	}
-	return q.withFailover()
+	return q.suspectsWithFailoverEvidence()
 }
 
 // These are groups of the root causes (culprits) that package diagnose reports for slow resources.
@@ -118,21 +118,21 @@ const (
 	confidencePossible = 0.6  // the cause is present, and nothing else explains the slowdown better
 )
 
-// minOps is the smallest number of operations from which a fraction is meaningful.
-const minOps = 10
+// minSampleOps is the smallest number of operations from which a fraction is meaningful.
+const minSampleOps = 10
 
 // A windowAnalysis is a window together with the measurements that several detectors need.
 type windowAnalysis struct {
 	*Evidence
 	Window
 	load, baselineLoad *loadStats // baselineLoad is nil if there is no usable baseline
-	impact             *impact
+	impact             *clientImpact
 }
 
 func (e *Evidence) analyzeWindow(w Window) *windowAnalysis {
 	w.Baseline = nearestBaseline(w.Baseline, w.Span)
-	q := &windowAnalysis{Evidence: e, Window: w, load: e.measure(w.Span)}
-	if base := e.measure(w.Baseline...); base.offered >= minOps && !base.backlog() {
+	q := &windowAnalysis{Evidence: e, Window: w, load: e.measureLoad(w.Span)}
+	if base := e.measureLoad(w.Baseline...); base.offered >= minSampleOps && !base.hasBacklog() {
 		q.baselineLoad = base
 	}
 	q.impact = q.measureImpact()
@@ -162,9 +162,9 @@ func nearestBaseline(baseline []Span, w Span) (out []Span) {
 	return out
 }
 
-// blames reports whether the strongest of the slow resources that package diagnose suspects is in one of the groups,
+// topSuspectIsIn reports whether the strongest of the slow resources that package diagnose suspects is in one of the groups,
 // and explains at least the given share of the slowdown. A suspect without a share counts as explaining all of it.
-func (q *windowAnalysis) blames(share float64, groups ...[]string) bool {
+func (q *windowAnalysis) topSuspectIsIn(share float64, groups ...[]string) bool {
 	if len(q.Suspects) == 0 {
 		return false
 	}
@@ -173,15 +173,15 @@ func (q *windowAnalysis) blames(share float64, groups ...[]string) bool {
 		(top.Share == nil || max(*top.Share, q.Lead) >= share)
 }
 
-// blamesOtherThan reports whether the strongest suspect explains at least half of the slowdown, and is a resource that
+// topSuspectIsOnOtherNode reports whether the strongest suspect explains at least half of the slowdown, and is a resource that
 // the given node does not use.
-func (q *windowAnalysis) blamesOtherThan(node string) bool {
-	return q.blames(0.5, run.Culprits) && q.Suspects[0].Node != node && !q.Suspects[0].Shared
+func (q *windowAnalysis) topSuspectIsOnOtherNode(node string) bool {
+	return q.topSuspectIsIn(0.5, run.Culprits) && q.Suspects[0].Node != node && !q.Suspects[0].Shared
 }
 
 // newSuspect returns a suspect that spans the whole window, on the node that served the most requests in it.
 func (q *windowAnalysis) newSuspect(culprit string, confidence, share float64, evidence ...string) *run.Suspect {
-	node, _ := q.load.nodes.top()
+	node, _ := q.load.nodes.mostFrequent()
 	if node == "" {
 		node = q.Leader
 	}

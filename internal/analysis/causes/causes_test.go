@@ -42,7 +42,7 @@ type simulation struct {
 	cpus float64
 }
 
-func (s simulation) evidence(t *testing.T) *Evidence {
+func (s simulation) newEvidence(t *testing.T) *Evidence {
 	t.Helper()
 	files := fstest.MapFS{}
 	add := func(name, line string) {
@@ -107,7 +107,7 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 	started := run.LoadStartData{RatePerS: 200, ZeroTime: runStart.Format(time.RFC3339), ValueSize: s.valueSize}
 	for _, e := range slices.Concat([]run.Event{
 		{T: -second, Type: run.NodeStarted, Node: "n1"},
-		leaderAt(-1, "n1", 1),
+		leaderChangeEvent(-1, "n1", 1),
 		{Type: run.LoadStarted, Data: run.Pack(started)},
 	}, s.events, []run.Event{{T: wholeRun.To, Type: run.Note}}) {
 		addJSON(run.EventsFile, e)
@@ -122,12 +122,12 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 	return Read(files, history.NewTable(ops))
 }
 
-func leaderAt(seconds float64, node string, term uint64) run.Event {
+func leaderChangeEvent(seconds float64, node string, term uint64) run.Event {
 	return run.Event{T: secondsToNS(seconds), Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Term: term})}
 }
 
-// downFor returns the events that show n1 as down during s and as restarted at the end of s.
-func downFor(s Span) []run.Event {
+// nodeDownEvents returns the events that show n1 as down during s and as restarted at the end of s.
+func nodeDownEvents(s Span) []run.Event {
 	d := run.StoodData{How: run.NodeDown}
 	d.Start, d.End = s.From, s.To
 	return []run.Event{
@@ -166,7 +166,7 @@ func hotKeyDuring(during Span) func(*history.Op) {
 	}
 }
 
-func TestExplain(t *testing.T) {
+func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 	t.Parallel()
 	stall := Span{secondsToNS(4.1), secondsToNS(5.1)}
 	afterStall := Span{secondsToNS(4), secondsToNS(5.5)}
@@ -252,7 +252,7 @@ func TestExplain(t *testing.T) {
 			wantEvidence: "exited at 5.3s",
 			simulation: simulation{
 				stalls: []Span{{secondsToNS(4.1), secondsToNS(4.3)}},
-				events: append([]run.Event{leaderAt(4.3, "n2", 2)}, downFor(Span{secondsToNS(5.3), secondsToNS(8)})...),
+				events: append([]run.Event{leaderChangeEvent(4.3, "n2", 2)}, nodeDownEvents(Span{secondsToNS(5.3), secondsToNS(8)})...),
 			},
 		},
 		{
@@ -283,17 +283,17 @@ func TestExplain(t *testing.T) {
 		},
 		{
 			name: "an election", window: afterStall, want: "election", wantEvidence: "n2 became leader at 5.1s",
-			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)}},
+			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)}},
 		},
 		{
 			name: "an election after a crash", window: afterStall,
-			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
+			simulation: simulation{stalls: []Span{stall}, events: append(nodeDownEvents(stall), leaderChangeEvent(5.1, "n2", 2))},
 		},
 		{
 			name: "an election after a failed write", window: afterStall, want: "disk",
 			wantEvidence: "input/output error",
 			simulation: simulation{
-				stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)},
+				stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)},
 				log: map[float64]string{4.1: "failed to commit logs: input/output error"},
 			},
 		},
@@ -304,34 +304,34 @@ func TestExplain(t *testing.T) {
 		{
 			name: "an election after a lost quorum", window: afterStall, want: "network",
 			simulation: simulation{
-				stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)},
+				stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)},
 				log: map[float64]string{4.6: "failed to contact quorum of nodes, stepping down"},
 			},
 		},
 		{
 			name: "a failover", window: afterStall, blamed: "down", want: "down",
 			wantEvidence: "n2 won the election at 5.1s",
-			simulation:   simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
+			simulation:   simulation{stalls: []Span{stall}, events: append(nodeDownEvents(stall), leaderChangeEvent(5.1, "n2", 2))},
 		},
 		{
 			name: "an election after a hung disk", window: afterStall, blamed: "disk", want: "disk",
-			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)}},
+			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)}},
 		},
 		{
 			name: "a leader that missed a poll", window: afterStall,
-			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n1", 1)}},
+			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n1", 1)}},
 		},
 		{
 			name: "a long replay", window: afterStall, blamed: "down", want: "recovery", wantEvidence: "took 800ms",
 			simulation: simulation{
-				stalls: []Span{stall}, events: downFor(Span{secondsToNS(4.1), secondsToNS(4.2)}),
+				stalls: []Span{stall}, events: nodeDownEvents(Span{secondsToNS(4.1), secondsToNS(4.2)}),
 				log: map[float64]string{4.3: "redo starts at 0/1", 5.1: "redo done at 0/2"},
 			},
 		},
 		{
 			name: "a short replay after a long downtime", window: afterStall, blamed: "down", want: "down",
 			simulation: simulation{
-				stalls: []Span{stall}, events: downFor(Span{secondsToNS(4.1), secondsToNS(4.7)}),
+				stalls: []Span{stall}, events: nodeDownEvents(Span{secondsToNS(4.1), secondsToNS(4.7)}),
 				log: map[float64]string{4.7: "redo starts at 0/1", 5.1: "redo done at 0/2"},
 			},
 		},
@@ -354,7 +354,7 @@ func TestExplain(t *testing.T) {
 		if tt.blamed != "" {
 			w.Suspects = []run.Suspect{{Culprit: tt.blamed, Node: "n1", Share: new(0.8)}}
 		}
-		got := append(tt.evidence(t).Explain(w), run.Suspect{})[0]
+		got := append(tt.newEvidence(t).Explain(w), run.Suspect{})[0]
 		if got.Culprit != tt.want || !strings.Contains(strings.Join(got.Evidence, "\n"), tt.wantEvidence) {
 			t.Errorf("%s: %q with %q, want %q with %q", tt.name, got.Culprit, got.Evidence, tt.want, tt.wantEvidence)
 		}
@@ -366,7 +366,7 @@ func TestExplain(t *testing.T) {
 
 func TestBacklogIsBlamedOnDiskOnlyIfFsyncIsSlow(t *testing.T) {
 	t.Parallel()
-	e := simulation{rate: func(int64) int64 { return 400 }, service: func(*history.Op) int64 { return 1e7 }}.evidence(t)
+	e := simulation{rate: func(int64) int64 { return 400 }, service: func(*history.Op) int64 { return 1e7 }}.newEvidence(t)
 	for fsync, want := range map[float64]string{1e6: "overload", 2e7: "disk"} {
 		disk := run.Suspect{Culprit: "disk", Node: "n1", Share: new(0.8), Signals: []run.Signal{{Unit: "ns", Now: fsync}}}
 		if got := e.Explain(Window{Span: wholeRun, Leader: "n1", Suspects: []run.Suspect{disk}})[0].Culprit; got != want {
@@ -375,35 +375,35 @@ func TestBacklogIsBlamedOnDiskOnlyIfFsyncIsSlow(t *testing.T) {
 	}
 }
 
-func TestRefusalsReturnsPeriodsOfRejectedWrites(t *testing.T) {
+func TestPeriodsOfRejectedWritesAreFoundButElectionErrorsAreIgnored(t *testing.T) {
 	t.Parallel()
-	got := simulation{change: failWrites(slowdownSpan, "OOM command not allowed")}.evidence(t).Refusals()
+	got := simulation{change: failWrites(slowdownSpan, "OOM command not allowed")}.newEvidence(t).Refusals()
 	if len(got) != 1 || got[0].overlap(slowdownSpan) < slowdownSpan.length()*99/100 ||
 		got[0].length() > slowdownSpan.length() {
 		t.Errorf("refusals %v, want %v", got, slowdownSpan)
 	}
-	if got := (simulation{change: failWrites(slowdownSpan, "no node is the leader")}).evidence(t).Refusals(); got != nil {
+	if got := (simulation{change: failWrites(slowdownSpan, "no node is the leader")}).newEvidence(t).Refusals(); got != nil {
 		t.Errorf("an election counts as refusals: %v", got)
 	}
 }
 
-func TestHandoversAreShortElectionsWithoutDowntime(t *testing.T) {
+func TestLeaderHandoverIsDetectedOnlyIfWritesWaitAndNoNodeIsDown(t *testing.T) {
 	t.Parallel()
-	stall, elected := Span{secondsToNS(4), secondsToNS(4.2)}, leaderAt(4.2, "n2", 2)
-	got := simulation{stalls: []Span{stall}, events: []run.Event{elected}}.evidence(t).Handovers()
+	stall, elected := Span{secondsToNS(4), secondsToNS(4.2)}, leaderChangeEvent(4.2, "n2", 2)
+	got := simulation{stalls: []Span{stall}, events: []run.Event{elected}}.newEvidence(t).Handovers()
 	if len(got) != 1 || got[0].overlap(stall) != stall.length() || got[0].length() > 2*stall.length() {
 		t.Errorf("handovers %v, want %v", got, stall)
 	}
 	for _, s := range []simulation{
-		{events: []run.Event{elected}}, {stalls: []Span{stall}, events: append(downFor(stall), elected)},
+		{events: []run.Event{elected}}, {stalls: []Span{stall}, events: append(nodeDownEvents(stall), elected)},
 	} {
-		if got := s.evidence(t).Handovers(); got != nil {
+		if got := s.newEvidence(t).Handovers(); got != nil {
 			t.Errorf("with stalls %v: handovers %v", s.stalls, got)
 		}
 	}
 }
 
-func TestEveryCulpritHasARemedy(t *testing.T) {
+func TestEveryRootCauseHasSuggestedActionAndCommand(t *testing.T) {
 	for _, culprit := range run.Culprits {
 		if r := run.RemedyFor(culprit); r.Action == "" || r.Command == "" {
 			t.Errorf("%s: %+v", culprit, r)

@@ -10,49 +10,51 @@ import (
 	"brownout/internal/stats"
 )
 
-// loadShare returns the fraction of the window's latency that is explained if the load is the cause. With a baseline,
+// latencyShareOfLoad returns the fraction of the window's latency that is explained if the load is the cause. With a baseline,
 // that is all latency above the baseline's. Without a baseline, it is the fraction spent waiting for a free client, or
 // the sum of the shares of the suspected resources if that is larger.
-func (q *windowAnalysis) loadShare() float64 {
+func (q *windowAnalysis) latencyShareOfLoad() float64 {
 	if q.baselineLoad != nil {
-		return q.shareOf(q.impact.total)
+		return q.latencyShareOf(q.impact.total)
 	}
 	blamed := 0.0
 	for _, s := range q.Suspects {
 		blamed += *cmp.Or(s.Share, new(1.0))
 	}
-	queued := 1 - float64(higherMedian(&q.load.service))/float64(max(higherMedian(&q.load.latency), 1))
+	queued := 1 - float64(maxOfReadAndWriteMedian(&q.load.service))/float64(max(maxOfReadAndWriteMedian(&q.load.latency), 1))
 	return max(queued, blamed)
 }
 
-// higherMedian returns the median of the reads or of the writes, whichever is higher.
-func higherMedian(h *[2]stats.Hist) int64 { return max(h[0].Quantile(0.5), h[1].Quantile(0.5)) }
+// maxOfReadAndWriteMedian returns the median of the reads or of the writes, whichever is higher.
+func maxOfReadAndWriteMedian(h *[2]stats.Hist) int64 {
+	return max(h[0].Quantile(0.5), h[1].Quantile(0.5))
+}
 
-// onset returns the first part of the window, in which a change in the load that caused the slowdown is visible. In the
+// onsetPeriod returns the first part of the window, in which a change in the load that caused the slowdown is visible. In the
 // later part, the load may be back to normal while the queue drains.
-func (q *windowAnalysis) onset() Span {
+func (q *windowAnalysis) onsetPeriod() Span {
 	return Span{q.From, q.From + min(q.length(), max(q.length()/2, second))}
 }
 
 // detectRateIncrease finds a request rate above any that the store served without a slowdown. If a store falls behind
 // at a rate that it served before, it has lost capacity, which is not overload.
 func (q *windowAnalysis) detectRateIncrease() *run.Suspect {
-	if q.baselineLoad == nil || q.events().closedLoop || q.blames(0.3, outageCulprits) {
+	if q.baselineLoad == nil || q.events().closedLoop || q.topSuspectIsIn(0.3, outageCulprits) {
 		return nil
 	}
 	before := q.baselineLoad.rate(q.baselineLoad.offered)
-	now := q.measure(q.onset())
+	now := q.measureLoad(q.onsetPeriod())
 	rise := now.rate(now.offered) / before
-	if rise < 1.5 || now.peakRate < 1.15*q.baselineLoad.peakRate || now.offered < 5*minOps {
+	if rise < 1.5 || now.peakRate < 1.15*q.baselineLoad.peakRate || now.offered < 5*minSampleOps {
 		return nil
 	}
-	if rise < 3 && !q.load.backlog() && q.blames(0.5, deviceCulprits, externalCulprits, internalCulprits) {
+	if rise < 3 && !q.load.hasBacklog() && q.topSuspectIsIn(0.5, deviceCulprits, externalCulprits, internalCulprits) {
 		return nil
 	}
-	s := q.newSuspect(run.CulpritOverload, confidenceLikely, q.loadShare(), fmt.Sprintf(
+	s := q.newSuspect(run.CulpritOverload, confidenceLikely, q.latencyShareOfLoad(), fmt.Sprintf(
 		"offered load rose from %s to %s; %s were served",
-		perSecond(before), perSecond(now.peakRate), perSecond(now.rate(now.served))))
-	q.addDropped(s)
+		formatPerSecond(before), formatPerSecond(now.peakRate), formatPerSecond(now.rate(now.served))))
+	q.addDroppedRequestsEvidence(s)
 	if rise < 3 {
 		s.Confidence = confidencePossible
 	}
@@ -65,7 +67,7 @@ func (q *windowAnalysis) detectRateIncrease() *run.Suspect {
 // because the clients retry.
 func (q *windowAnalysis) detectSaturation() *run.Suspect {
 	l := q.load
-	if l.backlogSeconds < 0.75*l.seconds || q.events().closedLoop || q.blames(0.3, outageCulprits, externalCulprits) {
+	if l.backlogSeconds < 0.75*l.seconds || q.events().closedLoop || q.topSuspectIsIn(0.3, outageCulprits, externalCulprits) {
 		return nil
 	}
 	offered := l.rate(l.offered)
@@ -73,22 +75,22 @@ func (q *windowAnalysis) detectSaturation() *run.Suspect {
 	if q.baselineLoad != nil {
 		before := q.baselineLoad.rate(q.baselineLoad.offered + q.baselineLoad.retries)
 		sent := l.rate(l.offered + l.retries)
-		if sent < 1.5*before || l.retries < l.offered/2 || q.blames(0.5, deviceCulprits, internalCulprits) {
+		if sent < 1.5*before || l.retries < l.offered/2 || q.topSuspectIsIn(0.5, deviceCulprits, internalCulprits) {
 			return nil
 		}
-		s := q.newSuspect(run.CulpritOverload, confidencePossible, q.loadShare(), fmt.Sprintf(
+		s := q.newSuspect(run.CulpritOverload, confidencePossible, q.latencyShareOfLoad(), fmt.Sprintf(
 			"retries raised the load from %s to %s; %s were served",
-			perSecond(before), perSecond(sent), perSecond(served)))
+			formatPerSecond(before), formatPerSecond(sent), formatPerSecond(served)))
 		return addSignal(s, "requests sent", "per_s", before, sent, "first attempts and retries")
 	}
 	cpus, busy := q.metrics().nodesCPU(q.Span)
-	if q.blames(0.5, internalCulprits) || (!busy && len(q.Suspects) > 0 && !q.deviceIsFast()) {
+	if q.topSuspectIsIn(0.5, internalCulprits) || (!busy && len(q.Suspects) > 0 && !q.isSuspectedDeviceFast()) {
 		return nil
 	}
-	s := q.newSuspect(run.CulpritOverload, confidencePossible, q.loadShare(),
-		fmt.Sprintf("%s were offered and %s served", perSecond(offered), perSecond(served)),
+	s := q.newSuspect(run.CulpritOverload, confidencePossible, q.latencyShareOfLoad(),
+		fmt.Sprintf("%s were offered and %s served", formatPerSecond(offered), formatPerSecond(served)),
 		fmt.Sprintf("%.0f %% of the requests waited for a free client", 100*l.queued/l.offered))
-	q.addDropped(s)
+	q.addDroppedRequestsEvidence(s)
 	if busy {
 		s.Confidence = confidenceLikely
 		s.Evidence = append(s.Evidence, "the nodes used "+quantity.Digits(cpus)+" CPUs")
@@ -96,45 +98,45 @@ func (q *windowAnalysis) detectSaturation() *run.Suspect {
 	return s
 }
 
-// addDropped adds the number of requests that the load generator dropped to the evidence of s. Dropped requests mean
+// addDroppedRequestsEvidence adds the number of requests that the load generator dropped to the evidence of s. Dropped requests mean
 // that the offered rate was higher than the history shows.
-func (q *windowAnalysis) addDropped(s *run.Suspect) {
+func (q *windowAnalysis) addDroppedRequestsEvidence(s *run.Suspect) {
 	if n := q.events().dropped; n > 0 {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%d more requests of the run found the clients' queue full", n))
 	}
 }
 
-// deviceIsFast reports whether the strongest suspect is a disk or link whose own latency is a small part of the store's
+// isSuspectedDeviceFast reports whether the strongest suspect is a disk or link whose own latency is a small part of the store's
 // service time. In that case requests queue in the store because there are too many of them.
-func (q *windowAnalysis) deviceIsFast() bool {
-	if !q.blames(0, deviceCulprits) || len(q.Suspects[0].Signals) == 0 {
+func (q *windowAnalysis) isSuspectedDeviceFast() bool {
+	if !q.topSuspectIsIn(0, deviceCulprits) || len(q.Suspects[0].Signals) == 0 {
 		return false
 	}
 	latency := q.Suspects[0].Signals[0]
-	return latency.Unit == "ns" && latency.Now < slowDeviceLatency &&
-		5*latency.Now < float64(higherMedian(&q.load.service))
+	return latency.Unit == "ns" && latency.Now < slowDeviceLatencyNanos &&
+		5*latency.Now < float64(maxOfReadAndWriteMedian(&q.load.service))
 }
 
-// slowDeviceLatency is the latency, in ns, at or above which a disk or a link counts as slow under any load.
-const slowDeviceLatency = 10e6
+// slowDeviceLatencyNanos is the latency, in ns, at or above which a disk or a link counts as slow under any load.
+const slowDeviceLatencyNanos = 10e6
 
-func perSecond(v float64) string { return fmt.Sprintf("%.0f/s", v) }
+func formatPerSecond(v float64) string { return fmt.Sprintf("%.0f/s", v) }
 
 // detectHotKey finds a key with a large share of the requests that is slower than the other keys, or whose share rose
 // with the slowdown.
 func (q *windowAnalysis) detectHotKey() *run.Suspect {
 	now := q.load
 	if q.baselineLoad != nil {
-		now = q.measure(q.onset())
+		now = q.measureLoad(q.onsetPeriod())
 	}
-	key, count := now.keys.top()
+	key, count := now.keys.mostFrequent()
 	share := count / max(now.offered, 1)
 	before := 0.0
-	if count < minOps || share < 0.15 || q.blames(0.3, outageCulprits) {
+	if count < minSampleOps || share < 0.15 || q.topSuspectIsIn(0.3, outageCulprits) {
 		return nil
 	}
 	if q.baselineLoad != nil {
-		_, count := q.baselineLoad.keys.top()
+		_, count := q.baselineLoad.keys.mostFrequent()
 		before = count / q.baselineLoad.offered
 		if share < before+0.15 || share < 1.5*before {
 			return nil
@@ -147,8 +149,8 @@ func (q *windowAnalysis) detectHotKey() *run.Suspect {
 	confidence := confidenceLikely
 	switch {
 	case slower:
-	case rose && !q.blames(0.5, externalCulprits, []string{run.CulpritNetwork}),
-		share > 0.5 && q.baselineLoad == nil && q.blames(0.3, []string{run.CulpritLocks}) && others == 0:
+	case rose && !q.topSuspectIsIn(0.5, externalCulprits, []string{run.CulpritNetwork}),
+		share > 0.5 && q.baselineLoad == nil && q.topSuspectIsIn(0.3, []string{run.CulpritLocks}) && others == 0:
 		confidence = confidencePossible
 	default:
 		return nil
@@ -157,7 +159,7 @@ func (q *windowAnalysis) detectHotKey() *run.Suspect {
 	if q.baselineLoad != nil {
 		text += fmt.Sprintf(" (the top key in the baseline: %.0f %%)", 100*before)
 	}
-	s := q.newSuspect(run.CulpritHotKey, confidence, q.loadShare(), text)
+	s := q.newSuspect(run.CulpritHotKey, confidence, q.latencyShareOfLoad(), text)
 	if slower && q.baselineLoad == nil {
 		*s.Share = max(*s.Share, share*(1-float64(others)/float64(hot)))
 	}
@@ -184,11 +186,11 @@ func (q *windowAnalysis) serviceTimes(key string) (hot, others int64) {
 		if op.Key == key {
 			into = &ofKey
 		}
-		into[classOf(op)].Record(op.Return - op.Call)
+		into[readWriteIndex(op)].Record(op.Return - op.Call)
 	}
 	for class := range ofKey {
 		a, b := ofKey[class].Quantile(0.5), ofOthers[class].Quantile(0.5)
-		if ofKey[class].N() >= minOps && ofOthers[class].N() >= minOps/2 && (others == 0 || a-b > hot-others) {
+		if ofKey[class].N() >= minSampleOps && ofOthers[class].N() >= minSampleOps/2 && (others == 0 || a-b > hot-others) {
 			hot = a
 			others = b
 		}
@@ -198,35 +200,35 @@ func (q *windowAnalysis) serviceTimes(key string) (hot, others int64) {
 
 // Thresholds for the size of a value, in bytes.
 const (
-	notableValueSize = 8 << 10  // Values of this size can slow down a store whose values were smaller before.
-	largeValueSize   = 64 << 10 // Values of this size cost more than a request's fixed overhead in any store.
+	notableValueBytes = 8 << 10  // Values of this size can slow down a store whose values were smaller before.
+	largeValueBytes   = 64 << 10 // Values of this size cost more than a request's fixed overhead in any store.
 )
 
 // detectValueGrowth finds writes that became much larger with the slowdown. The history has no sizes, so it estimates
 // them from the bytes that the nodes received from clients. The nodes must also have written at least half as many
 // bytes, which rules out unrelated traffic.
 func (q *windowAnalysis) detectValueGrowth() *run.Suspect {
-	if q.baselineLoad == nil || q.blames(0.3, outageCulprits) {
+	if q.baselineLoad == nil || q.topSuspectIsIn(0.3, outageCulprits) {
 		return nil
 	}
 	m := q.metrics()
-	onset := q.onset()
-	now := q.measure(onset)
-	received := m.growth(clientBytes, onset)
+	onset := q.onsetPeriod()
+	now := q.measureLoad(onset)
+	received := m.counterIncrease(clientBytesMetric, onset)
 	// Few writes are sent during a stall, and few are due while its queue drains. Divide by the larger count, so that
 	// neither case inflates the size.
 	size := received / max(now.writes, now.writesSent, 1)
-	before := m.growth(clientBytes, q.Baseline...) / max(q.baselineLoad.writes, 1)
-	if now.writes < minOps/2 || size < notableValueSize || size < 4*before ||
-		m.growth(writtenBytes, onset) < received/2 {
+	before := m.counterIncrease(clientBytesMetric, q.Baseline...) / max(q.baselineLoad.writes, 1)
+	if now.writes < minSampleOps/2 || size < notableValueBytes || size < 4*before ||
+		m.counterIncrease(writtenBytesMetric, onset) < received/2 {
 		return nil
 	}
 	// If the baseline had hardly any writes, only the ratio of reads to writes may have changed, so require larger
 	// values.
-	if q.baselineLoad.writes < minOps/2 && size < largeValueSize/2 {
+	if q.baselineLoad.writes < minSampleOps/2 && size < largeValueBytes/2 {
 		return nil
 	}
-	s := q.newSuspect(run.CulpritLargeValues, confidenceLikely, q.loadShare(), fmt.Sprintf(
+	s := q.newSuspect(run.CulpritLargeValues, confidenceLikely, q.latencyShareOfLoad(), fmt.Sprintf(
 		"the size of a write rose from %s to %s (%s/s)", formatBytes(before), formatBytes(size),
 		formatBytes(received/onset.seconds())))
 	return addSignal(s, "bytes per write", "bytes", before, size, "received from clients, then replicated and synced")
@@ -236,22 +238,22 @@ func (q *windowAnalysis) detectValueGrowth() *run.Suspect {
 func (q *windowAnalysis) detectLargeValues() *run.Suspect {
 	// changed is true if a resource became slower while the values stayed the same size.
 	changed := q.baselineLoad != nil && len(q.Suspects) > 0
-	if changed || q.blames(0.3, outageCulprits, externalCulprits) || q.blames(0.5, []string{run.CulpritLocks}) {
+	if changed || q.topSuspectIsIn(0.3, outageCulprits, externalCulprits) || q.topSuspectIsIn(0.5, []string{run.CulpritLocks}) {
 		return nil
 	}
 	size := float64(q.events().valueSize)
 	// Estimate the value size for an external load tool, which does not report it.
-	if size == 0 && q.load.writes >= minOps {
-		size = q.metrics().growth(clientBytes, q.Span) / q.load.writes
+	if size == 0 && q.load.writes >= minSampleOps {
+		size = q.metrics().counterIncrease(clientBytesMetric, q.Span) / q.load.writes
 	}
-	if size < largeValueSize {
+	if size < largeValueBytes {
 		return nil
 	}
-	fixed := 2 * q.metrics().linkDelay() / float64(max(higherMedian(&q.load.latency), 1))
+	fixed := 2 * q.metrics().linkDelay() / float64(max(maxOfReadAndWriteMedian(&q.load.latency), 1))
 	if fixed > 0.25 {
 		return nil
 	}
-	s := q.newSuspect(run.CulpritLargeValues, confidencePossible, q.loadShare(),
+	s := q.newSuspect(run.CulpritLargeValues, confidencePossible, q.latencyShareOfLoad(),
 		fmt.Sprintf("values had %s each, %s/s in all",
 			formatBytes(size), formatBytes(size*q.load.rate(q.load.offered))))
 	// Without a suspected resource, the time is spread over many resources. Only the link delay does not depend on the

@@ -8,22 +8,22 @@ import (
 	"brownout/internal/run/nodelog"
 )
 
-// events holds the data from events.jsonl that the detectors need.
-type events struct {
+// runEvents holds the data from events.jsonl that the detectors need.
+type runEvents struct {
 	closedLoop    bool
 	valueSize     int
 	dropped       int64 // number of operations that the load dropped, which are not in the history
 	clock         nodelog.Clock
 	starts        map[string][]int64 // start times of each node's process, ascending
 	exits         map[string][]int64 // exit times of each node's process, ascending
-	leaderChanges []activity         // instants at which a node became the leader
+	leaderChanges []storeActivity    // instants at which a node became the leader
 	stalls        []Span             // periods in which a node was down, stopped or unreachable
 	oomKills      []run.Event
 }
 
-func readEvents(fsys fs.FS) *events {
+func readEvents(fsys fs.FS) *runEvents {
 	all, _ := run.ReadEvents(fsys) // The error is ignored, because package diagnose reports a damaged events file.
-	out := &events{clock: nodelog.ClockOf(all, 0), starts: map[string][]int64{}, exits: map[string][]int64{}}
+	out := &runEvents{clock: nodelog.ClockOf(all, 0), starts: map[string][]int64{}, exits: map[string][]int64{}}
 	type leader struct {
 		node string
 		term uint64
@@ -53,7 +53,7 @@ func readEvents(fsys fs.FS) *events {
 			now := leader{e.Node, d.Term}
 			// If the leader and the term are unchanged, the leader only missed a poll, and there was no election.
 			if before, known := leaders[shard]; known && before != now {
-				out.leaderChanges = append(out.leaderChanges, activity{Span: Span{e.T, e.T}, node: e.Node})
+				out.leaderChanges = append(out.leaderChanges, storeActivity{Span: Span{e.T, e.T}, node: e.Node})
 			}
 			leaders[shard] = now
 		case run.NodeStood:

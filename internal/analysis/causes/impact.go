@@ -6,9 +6,9 @@ import (
 	"brownout/internal/history"
 )
 
-// An impact holds the latency that clients suffered in a window. Operations are grouped into time steps by their due
+// An clientImpact holds the latency that clients suffered in a window. Operations are grouped into time steps by their due
 // times.
-type impact struct {
+type clientImpact struct {
 	Span
 	step  int64
 	steps []impactSum
@@ -17,29 +17,29 @@ type impact struct {
 
 // An impactSum holds the summed latencies of a set of operations.
 type impactSum struct {
-	ops     float64
-	latency float64 // total latency, in ns
-	excess  float64 // total latency above the typical latency, in ns
+	ops           float64
+	latency       float64 // total latency, in ns
+	excessLatency float64 // total latency above the typical latency, in ns
 	// logSlowdown is the sum of log2(latency / twice the typical latency). The logarithm keeps a few timeouts from
 	// outweighing many slow requests.
-	weight     float64
-	lastReturn int64 // time of the latest response
+	logSlowdown float64
+	lastReturn  int64 // time of the latest response
 }
 
 func (h *impactSum) add(o impactSum) {
 	h.ops += o.ops
 	h.latency += o.latency
-	h.excess += o.excess
-	h.weight += o.weight
+	h.excessLatency += o.excessLatency
+	h.logSlowdown += o.logSlowdown
 	h.lastReturn = max(h.lastReturn, o.lastReturn)
 }
 
 // minFailureLatency is the minimum latency that a failed operation counts as having had.
 const minFailureLatency = 100 * millisecond
 
-func (q *windowAnalysis) measureImpact() *impact {
+func (q *windowAnalysis) measureImpact() *clientImpact {
 	const maxSteps = 20_000
-	m := &impact{Span: q.Span, step: max(5*millisecond, q.length()/maxSteps)}
+	m := &clientImpact{Span: q.Span, step: max(5*millisecond, q.length()/maxSteps)}
 	m.steps = make([]impactSum, q.length()/m.step+1)
 	var typicalLatency [2]float64
 	for class := range typicalLatency {
@@ -53,7 +53,7 @@ func (q *windowAnalysis) measureImpact() *impact {
 		if !q.contains(op.Due) {
 			continue
 		}
-		latency, typical := float64(op.Return-op.Due), typicalLatency[classOf(op)]
+		latency, typical := float64(op.Return-op.Due), typicalLatency[readWriteIndex(op)]
 		if op.Outcome != history.OK {
 			latency = max(latency, float64(minFailureLatency))
 		}
@@ -66,7 +66,7 @@ func (q *windowAnalysis) measureImpact() *impact {
 
 // affectedBy returns the summed latencies of the operations that were due during the spans, or while the queue that
 // built up in a span drained. It excludes operations that were due long before a span began.
-func (m *impact) affectedBy(spans []Span) (sum impactSum) {
+func (m *clientImpact) affectedBy(spans []Span) (sum impactSum) {
 	counted := make([]bool, len(m.steps))
 	for _, s := range spans {
 		// Widen the span: operations that were due just before it also wait, and the work leaves dirty pages to flush
@@ -84,14 +84,14 @@ func (m *impact) affectedBy(spans []Span) (sum impactSum) {
 }
 
 // indices returns the half-open range of indices into m.steps that s touches.
-func (m *impact) indices(s Span) (from, to int64) {
+func (m *clientImpact) indices(s Span) (from, to int64) {
 	if !s.touches(m.Span) {
 		return 0, 0
 	}
 	return max(s.From-m.From, 0) / m.step, (min(s.To, m.To)-m.From)/m.step + 1
 }
 
-func (m *impact) during(s Span) (sum impactSum) {
+func (m *clientImpact) during(s Span) (sum impactSum) {
 	from, to := m.indices(s)
 	for _, h := range m.steps[from:to] {
 		sum.add(h)
@@ -102,7 +102,7 @@ func (m *impact) during(s Span) (sum impactSum) {
 // drainedAt returns the time at which the queue that existed at t had drained. The queue lasts as long as new
 // operations are due before earlier operations finish, and their latency keeps falling. If latency stays high, it has
 // another cause.
-func (m *impact) drainedAt(t int64) int64 {
+func (m *clientImpact) drainedAt(t int64) int64 {
 	const stride, minFall = 100 * millisecond, 0.1 // minFall is in ns of latency per ns of elapsed time
 	queue := m.during(Span{t - stride, t})
 	limit := 1.1 * queue.latency / max(queue.ops, 1)
@@ -117,24 +117,24 @@ func (m *impact) drainedAt(t int64) int64 {
 	return t
 }
 
-// shareOf returns the fraction of the window's added latency that the operations in h account for. If there is no
+// latencyShareOf returns the fraction of the window's added latency that the operations in h account for. If there is no
 // baseline, it returns their added latency as a fraction of the window's total latency.
-func (q *windowAnalysis) shareOf(h impactSum) float64 {
+func (q *windowAnalysis) latencyShareOf(h impactSum) float64 {
 	if q.baselineLoad == nil {
-		return h.excess / max(q.impact.total.latency, 1)
+		return h.excessLatency / max(q.impact.total.latency, 1)
 	}
-	return h.excess / max(q.impact.total.excess, 1)
+	return h.excessLatency / max(q.impact.total.excessLatency, 1)
 }
 
-// accountsFor reports whether the slowdown is confined to the operations in h: they account for at least half of the
+// isSlowdownConfinedTo reports whether the slowdown is confined to the operations in h: they account for at least half of the
 // added latency, and the window's other operations were few or much faster.
-func (q *windowAnalysis) accountsFor(h impactSum) bool {
+func (q *windowAnalysis) isSlowdownConfinedTo(h impactSum) bool {
 	all := q.impact.total
-	if q.shareOf(h) < 0.5 || h.weight < 0.5*all.weight {
+	if q.latencyShareOf(h) < 0.5 || h.logSlowdown < 0.5*all.logSlowdown {
 		return false
 	}
 	others := all.ops - h.ops
-	return others < 0.1*all.ops || (all.weight-h.weight)/others < 0.4*h.weight/h.ops
+	return others < 0.1*all.ops || (all.logSlowdown-h.logSlowdown)/others < 0.4*h.logSlowdown/h.ops
 }
 
 // outageAround returns the longest period near t in which no read (class 0) or no write (class 1) succeeded.
@@ -144,7 +144,7 @@ func (e *Evidence) outageAround(t int64, class int) Span {
 	answered := make([]bool, near.length()/step)
 	load := Span{near.To, near.From}
 	for op := range e.table.During(near.From, near.To) {
-		if classOf(op) != class {
+		if readWriteIndex(op) != class {
 			continue
 		}
 		load = Span{min(load.From, op.Due), max(load.To, op.Return)}
@@ -166,9 +166,9 @@ func (e *Evidence) outageAround(t int64, class int) Span {
 	return longest
 }
 
-// outage returns the longest period near t in which no write succeeded. If the load has hardly any writes, it considers
+// clientOutageAround returns the longest period near t in which no write succeeded. If the load has hardly any writes, it considers
 // the reads instead.
-func (q *windowAnalysis) outage(t int64) Span {
+func (q *windowAnalysis) clientOutageAround(t int64) Span {
 	if q.load.writes < 0.05*q.load.offered {
 		return q.outageAround(t, 0)
 	}

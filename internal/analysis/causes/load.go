@@ -17,8 +17,8 @@ type loadStats struct {
 	peakRate       float64 // highest offered rate in any half second, per second
 	backlogSeconds float64 // seconds in which the store served requests but had a backlog
 
-	latency     [2]stats.Hist // latency of reads and of writes, indexed by classOf
-	service     [2]stats.Hist // latency of successful operations without the wait for a free client, indexed by classOf
+	latency     [2]stats.Hist // latency of reads and of writes, indexed by readWriteIndex
+	service     [2]stats.Hist // latency of successful operations without the wait for a free client, indexed by readWriteIndex
 	keys, nodes frequencyCounter
 }
 
@@ -32,8 +32,8 @@ type opCounts struct {
 // queuedThreshold is the wait for a free client above which an operation counts as queued.
 const queuedThreshold = 20 * millisecond
 
-// measure returns the statistics of the load in the given periods.
-func (e *Evidence) measure(spans ...Span) *loadStats {
+// measureLoad returns the statistics of the load in the given periods.
+func (e *Evidence) measureLoad(spans ...Span) *loadStats {
 	const step = second / 2
 	l := &loadStats{}
 	for _, s := range spans {
@@ -43,27 +43,27 @@ func (e *Evidence) measure(spans ...Span) *loadStats {
 			if s.contains(op.Return) && op.Outcome == history.OK {
 				steps[(op.Return-s.From)/step].served++
 				l.nodes.add(op.Node)
-				l.service[classOf(op)].Record(op.Return - op.Call)
+				l.service[readWriteIndex(op)].Record(op.Return - op.Call)
 			}
 			if s.contains(op.Call) && op.Return > op.Call {
-				l.writesSent += float64(classOf(op))
+				l.writesSent += float64(readWriteIndex(op))
 				l.retries += float64(min(op.ID/history.Again, 1))
 			}
 			if !s.contains(op.Due) || op.ID >= history.Again {
 				continue
 			}
-			l.writes += float64(classOf(op))
+			l.writes += float64(readWriteIndex(op))
 			steps[(op.Due-s.From)/step].offered++
 			if op.Call-op.Due > queuedThreshold {
 				steps[(op.Due-s.From)/step].queued++
 			}
-			l.latency[classOf(op)].Record(op.Return - op.Due)
+			l.latency[readWriteIndex(op)].Record(op.Return - op.Due)
 			l.keys.add(op.Key)
 		}
 		for i, f := range steps {
 			l.opCounts = opCounts{l.offered + f.offered, l.served + f.served, l.queued + f.queued}
 			l.peakRate = max(l.peakRate, f.offered/Span{0, min(step, s.length())}.seconds())
-			if f.served > 0 && f.backlog() {
+			if f.served > 0 && f.hasBacklog() {
 				l.backlogSeconds += Span{0, min(step, s.length()-int64(i)*step)}.seconds()
 			}
 		}
@@ -71,8 +71,8 @@ func (e *Evidence) measure(spans ...Span) *loadStats {
 	return l
 }
 
-// classOf returns 0 for a read and 1 for a write.
-func classOf(op *history.Op) int {
+// readWriteIndex returns 0 for a read and 1 for a write.
+func readWriteIndex(op *history.Op) int {
 	if op.Kind.IsRead() {
 		return 0
 	}
@@ -81,9 +81,9 @@ func classOf(op *history.Op) int {
 
 func (l *loadStats) rate(count float64) float64 { return count / l.seconds }
 
-// backlog reports whether the store fell behind: it served clearly less than was offered, or most operations queued.
-func (f opCounts) backlog() bool {
-	return f.offered >= minOps && (f.served < 0.8*f.offered-minOps/2 || f.queued > 0.6*f.offered)
+// hasBacklog reports whether the store fell behind: it served clearly less than was offered, or most operations queued.
+func (f opCounts) hasBacklog() bool {
+	return f.offered >= minSampleOps && (f.served < 0.8*f.offered-minSampleOps/2 || f.queued > 0.6*f.offered)
 }
 
 // Rates returns the operations per second that were due in a period, and those that succeeded in it.
@@ -91,26 +91,28 @@ func (e *Evidence) Rates(s Span) (offered, served float64) {
 	if e == nil || s.length() <= 0 {
 		return 0, 0
 	}
-	l := e.measure(s)
+	l := e.measureLoad(s)
 	return l.rate(l.offered), l.rate(l.served)
 }
 
 // Backlog reports whether the store served clearly less than it was offered in a period.
-func (e *Evidence) Backlog(s Span) bool { return e != nil && s.length() > 0 && e.measure(s).backlog() }
+func (e *Evidence) Backlog(s Span) bool {
+	return e != nil && s.length() > 0 && e.measureLoad(s).hasBacklog()
+}
 
 // A frequencyCounter finds the most frequent string in a stream with the Misra-Gries algorithm. Each count
-// underestimates the true count by at most the length of the stream divided by maxCounters.
+// underestimates the true count by at most the length of the stream divided by maxFrequencyCounters.
 type frequencyCounter struct{ counts map[string]*float64 }
 
-// maxCounters is the number of distinct strings that a frequencyCounter tracks at once.
-const maxCounters = 64
+// maxFrequencyCounters is the number of distinct strings that a frequencyCounter tracks at once.
+const maxFrequencyCounters = 64
 
 func (t *frequencyCounter) add(text string) {
 	switch n := t.counts[text]; {
 	case text == "":
 	case n != nil:
 		*n++
-	case len(t.counts) < maxCounters:
+	case len(t.counts) < maxFrequencyCounters:
 		if t.counts == nil {
 			t.counts = map[string]*float64{}
 		}
@@ -125,7 +127,7 @@ func (t *frequencyCounter) add(text string) {
 	}
 }
 
-func (t *frequencyCounter) top() (text string, count float64) {
+func (t *frequencyCounter) mostFrequent() (text string, count float64) {
 	for other, n := range t.counts {
 		if *n > count || (*n == count && other < text) {
 			text = other

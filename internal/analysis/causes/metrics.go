@@ -11,20 +11,20 @@ import (
 
 // Names of the counters that the detectors read, in the form source.name.
 const (
-	clientBytes  = run.TCPSource + ".client_received_bytes"
-	writtenBytes = run.IOSource + "." + run.IOWriteChars
-	nodeCPU      = run.CgroupSource + "." + run.CgroupCPU
-	hostCPU      = run.HostSource + "." + run.HostTotalTime
+	clientBytesMetric  = run.TCPSource + ".client_received_bytes"
+	writtenBytesMetric = run.IOSource + "." + run.IOWriteChars
+	nodeCPUMetric      = run.CgroupSource + "." + run.CgroupCPU
+	hostCPUMetric      = run.HostSource + "." + run.HostTotalTime
 )
 
-// metrics holds the telemetry that the detectors need.
-type metrics struct {
+// nodeMetrics holds the telemetry that the detectors need.
+type nodeMetrics struct {
 	counters      map[string][]*counter // by counter name, with one counter for each node
 	minLinkDelays []*float64            // the lowest one-way delay seen on each link, in ns
 }
 
-func readMetrics(fsys fs.FS) *metrics {
-	m := &metrics{counters: map[string][]*counter{}}
+func readMetrics(fsys fs.FS) *nodeMetrics {
+	m := &nodeMetrics{counters: map[string][]*counter{}}
 	// The error is ignored, because package diagnose reports a damaged telemetry file.
 	_ = run.ReadSeries(fsys, func(s run.Series) run.Sink {
 		switch name := s.Source + "." + s.Name; {
@@ -33,7 +33,7 @@ func readMetrics(fsys fs.FS) *metrics {
 			m.minLinkDelays = append(m.minLinkDelays, lowest)
 			return func(_ int64, v float64) { *lowest = min(*lowest, v) }
 		case s.Node == "client":
-		case name == clientBytes, name == writtenBytes, name == nodeCPU, name == hostCPU:
+		case name == clientBytesMetric, name == writtenBytesMetric, name == nodeCPUMetric, name == hostCPUMetric:
 			c := &counter{}
 			m.counters[name] = append(m.counters[name], c)
 			return c.add
@@ -43,11 +43,11 @@ func readMetrics(fsys fs.FS) *metrics {
 	return m
 }
 
-// growth returns the increase of a counter in some periods, summed over the nodes.
-func (m *metrics) growth(name string, spans ...Span) (sum float64) {
+// counterIncrease returns the increase of a counter in some periods, summed over the nodes.
+func (m *nodeMetrics) counterIncrease(name string, spans ...Span) (sum float64) {
 	for _, c := range m.counters[name] {
 		for _, s := range spans {
-			sum += c.at(s.To) - c.at(s.From)
+			sum += c.totalAt(s.To) - c.totalAt(s.From)
 		}
 	}
 	return sum
@@ -55,18 +55,18 @@ func (m *metrics) growth(name string, spans ...Span) (sum float64) {
 
 // nodesCPU returns how many CPUs the nodes used during s. busy is true if one node used nearly a whole CPU, or if the
 // nodes together used a third of the host, which is about what the load generator leaves for a store.
-func (m *metrics) nodesCPU(s Span) (cpus float64, busy bool) {
-	for _, c := range m.counters[nodeCPU] {
-		used := (c.at(s.To) - c.at(s.From)) / float64(s.length())
+func (m *nodeMetrics) nodesCPU(s Span) (cpus float64, busy bool) {
+	for _, c := range m.counters[nodeCPUMetric] {
+		used := (c.totalAt(s.To) - c.totalAt(s.From)) / float64(s.length())
 		cpus += used
 		busy = busy || used >= 0.7
 	}
-	host := m.growth(hostCPU, s) / float64(s.length())
+	host := m.counterIncrease(hostCPUMetric, s) / float64(s.length())
 	return cpus, busy || (host > 0 && cpus >= host/3)
 }
 
 // linkDelay returns the one-way delay of the slowest link when it was idle, in ns.
-func (m *metrics) linkDelay() (delay float64) {
+func (m *nodeMetrics) linkDelay() (delay float64) {
 	for _, lowest := range m.minLinkDelays {
 		delay = max(delay, *lowest)
 	}
@@ -91,8 +91,8 @@ func (c *counter) add(t int64, v float64) {
 	}
 }
 
-// at returns the total at time t, interpolated between samples.
-func (c *counter) at(t int64) float64 {
+// totalAt returns the total at time t, interpolated between samples.
+func (c *counter) totalAt(t int64) float64 {
 	i := sort.Search(len(c.times), func(i int) bool { return c.times[i] > t })
 	switch i {
 	case 0:

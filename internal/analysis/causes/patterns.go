@@ -18,13 +18,13 @@ func lazyRegexp(expr string) func() *regexp.Regexp {
 // maxMatchBytes is the number of leading bytes of a message that patterns are matched against.
 const maxMatchBytes = 400
 
-// An edge indicates whether a log line marks the beginning or the end of a store's work, such as a snapshot.
-type edge int
+// An workBoundary indicates whether a log line marks the beginning or the end of a store's work, such as a snapshot.
+type workBoundary int
 
 const (
-	edgeBegin edge = iota + 1
-	edgeEnd
-	edgeReady // edgeReady marks that the node accepts requests again. It ends a recovery that an earlier line showed.
+	workBegins workBoundary = iota + 1
+	workEnds
+	nodeBecomesReady // nodeBecomesReady marks that the node accepts requests again. It ends a recovery that an earlier line showed.
 )
 
 // A workKind is a kind of work that stores log, with the patterns that recognize it.
@@ -91,34 +91,34 @@ var failureKinds = []workKind{
 
 var (
 	readyPattern = lazyRegexp(`ready to (accept|serve)|(server|service) is ready`)
-	// unrelatedPattern matches lines that contain a workKind's words but do not report such work.
-	unrelatedPattern = lazyRegexp(`\b(fail|cannot|unable|skip|reject|ignor|error|statement:|purge)|too frequently|member|percent`)
+	// unrelatedLinePattern matches lines that contain a workKind's words but do not report such work.
+	unrelatedLinePattern = lazyRegexp(`\b(fail|cannot|unable|skip|reject|ignor|error|statement:|purge)|too frequently|member|percent`)
 	// durationPattern matches the ways in which stores report how long something took. It captures the number and the
 	// unit.
 	durationPattern = lazyRegexp(`(?:\b(?:took|elapsed|total|after|duration)"?(?: time)? ?[=:-]? ?"?|\bin |: )` +
 		`(\d+(?:\.\d+)?) ?(ns|µs|us|ms|milliseconds|s|sec|secs|seconds|m[\d.]+s)\b`)
 )
 
-// A logLine is the classification of one log line.
-type logLine struct {
-	kind *workKind
-	edge edge
-	took int64 // reported duration in ns; 0 if the line has none
+// A classifiedLogLine is the classification of one log line.
+type classifiedLogLine struct {
+	kind     *workKind
+	boundary workBoundary
+	duration int64 // reported duration in ns; 0 if the line has none
 }
 
-// classify returns the work that a log message reports, if any. details is the rest of a structured line, which may
+// classifyLogMessage returns the work that a log message reports, if any. details is the rest of a structured line, which may
 // contain a duration.
-func classify(message, details string) (l logLine, ok bool) {
+func classifyLogMessage(message, details string) (l classifiedLogLine, ok bool) {
 	message = message[:min(len(message), maxMatchBytes)]
 	details = details[:min(len(details), maxMatchBytes)]
 	// Drop the statistics in parentheses, because they mention other kinds of work.
 	text, _, _ := strings.Cut(strings.ToLower(message), " (")
 	if strings.Contains(text, "ready") && readyPattern().MatchString(text) {
-		return logLine{kind: &workKinds[0], edge: edgeReady}, true
+		return classifiedLogLine{kind: &workKinds[0], boundary: nodeBecomesReady}, true
 	}
 	for i := range failureKinds {
 		if containsAny(text, failureKinds[i].words) || containsAny(details, failureKinds[i].words) {
-			return logLine{kind: &failureKinds[i], edge: edgeBegin}, true
+			return classifiedLogLine{kind: &failureKinds[i], boundary: workBegins}, true
 		}
 	}
 	for i := range workKinds {
@@ -127,12 +127,12 @@ func classify(message, details string) (l logLine, ok bool) {
 			continue
 		}
 		switch {
-		case unrelatedPattern().MatchString(text):
+		case unrelatedLinePattern().MatchString(text):
 			return l, false
 		case t.end().MatchString(text):
-			return logLine{t, edgeEnd, longestDuration(strings.ToLower(message) + " " + details)}, true
+			return classifiedLogLine{t, workEnds, longestDuration(strings.ToLower(message) + " " + details)}, true
 		case t.begin().MatchString(text):
-			return logLine{kind: t, edge: edgeBegin}, true
+			return classifiedLogLine{kind: t, boundary: workBegins}, true
 		}
 	}
 	return l, false

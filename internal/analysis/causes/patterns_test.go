@@ -9,9 +9,9 @@ import (
 	"unicode/utf8"
 )
 
-// TestClassifyRecordedLines classifies log lines that real stores wrote. Each row of the file has the form "expected
+// TestLogLinesOfRealStoresAreClassifiedByKindOfWork classifies log lines that real stores wrote. Each row of the file has the form "expected
 // result | log line".
-func TestClassifyRecordedLines(t *testing.T) {
+func TestLogLinesOfRealStoresAreClassifiedByKindOfWork(t *testing.T) {
 	b, err := os.ReadFile("testdata/lines.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -22,10 +22,10 @@ func TestClassifyRecordedLines(t *testing.T) {
 			continue // a heading with the name of a store
 		}
 		got := "nothing"
-		if l, ok := classify(splitMessage(line)); ok {
-			got = l.kind.name + " " + map[edge]string{edgeBegin: "begins", edgeEnd: "ends", edgeReady: "ready"}[l.edge]
-			if l.took > 0 {
-				got += " after " + time.Duration(l.took).Round(time.Millisecond).String()
+		if l, ok := classifyLogMessage(splitMessage(line)); ok {
+			got = l.kind.name + " " + map[workBoundary]string{workBegins: "begins", workEnds: "ends", nodeBecomesReady: "ready"}[l.boundary]
+			if l.duration > 0 {
+				got += " after " + time.Duration(l.duration).Round(time.Millisecond).String()
 			}
 		}
 		if got != want {
@@ -34,14 +34,14 @@ func TestClassifyRecordedLines(t *testing.T) {
 	}
 }
 
-func TestPairLogEventsTimesStartupSteps(t *testing.T) {
+func TestStartupLogLinesAreConvertedToTimedRecoverySteps(t *testing.T) {
 	var marks []logEvent
 	for i, line := range []string{
 		"recovered v3 backend", "kvstore restored", "a became candidate", "a became leader",
 		"ready to serve client requests", "recovered a lease", "triggering snapshot", "saved snapshot",
 	} {
-		l, _ := classify(line, "")
-		marks = append(marks, logEvent{logLine: l, at: int64(i+2) * second})
+		l, _ := classifyLogMessage(line, "")
+		marks = append(marks, logEvent{classifiedLogLine: l, at: int64(i+2) * second})
 	}
 	var got []string
 	for _, a := range pairLogEvents("n1", marks, []int64{second}) {
@@ -53,8 +53,8 @@ func TestPairLogEventsTimesStartupSteps(t *testing.T) {
 	}
 }
 
-func TestRefusalOf(t *testing.T) {
-	for text, want := range map[string]refusal{
+func TestErrorMessagesAreClassifiedAsLimitOtherRefusalOrNoRefusal(t *testing.T) {
+	for text, want := range map[string]refusalKind{
 		"rpc error: code = ResourceExhausted desc = etcdserver: mvcc: database space exceeded":   refusedByLimit,
 		"OOM command not allowed when used memory > 'maxmemory'.":                                refusedByLimit,
 		"rpc error: code = InvalidArgument desc = etcdserver: request is too large":              refusedByLimit,
@@ -68,7 +68,7 @@ func TestRefusalOf(t *testing.T) {
 		"LOADING Redis is loading the dataset in memory":                                         notRefused,
 		"UNAVAIL leadership is being transferred":                                                notRefused,
 	} {
-		if got := refusalOf(text); got != want {
+		if got := classifyRefusal(text); got != want {
 			t.Errorf("%s: %d, want %d", text, got, want)
 		}
 	}
@@ -80,9 +80,9 @@ func FuzzClassify(f *testing.F) {
 	f.Add("12:00:00 INFO snapshot taken in 99999999999999999999 ms \xff")
 	f.Fuzz(func(t *testing.T, line string) {
 		message, details := splitMessage(line)
-		l, _ := classify(message, details)
-		if quote := quoteOf(message); l.took < 0 || len(quote) > 128 || !utf8.ValidString(quote) {
-			t.Errorf("%q: took %d, quote %q", line, l.took, quote)
+		l, _ := classifyLogMessage(message, details)
+		if quote := shortenLogMessage(message); l.duration < 0 || len(quote) > 128 || !utf8.ValidString(quote) {
+			t.Errorf("%q: took %d, quote %q", line, l.duration, quote)
 		}
 	})
 }

@@ -8,55 +8,55 @@ import (
 	"brownout/internal/run"
 )
 
-// A refusal indicates whether an operation's error means that the store refused the operation, and why.
-type refusal int
+// A refusalKind indicates whether an operation's error means that the store refused the operation, and why.
+type refusalKind int
 
 const (
-	notRefused     refusal = iota // no error, no response, or a symptom of an election or a restart
-	refusedOther                  // any other error message from the store
-	refusedByLimit                // a quota, a limit or a setting rejects the operation, however fast the store is
+	notRefused     refusalKind = iota // no error, no response, or a symptom of an election or a restart
+	refusedOther                      // any other error message from the store
+	refusedByLimit                    // a quota, a limit or a setting rejects the operation, however fast the store is
 )
 
 var (
-	// limitError matches the errors with which a store enforces a quota, a limit or a setting.
-	limitError = lazyRegexp(`(?i)\bOOM\b|maxmemory|quota|no space|disk (is )?full` +
+	// limitErrorPattern matches the errors with which a store enforces a quota, a limit or a setting.
+	limitErrorPattern = lazyRegexp(`(?i)\bOOM\b|maxmemory|quota|no space|disk (is )?full` +
 		`|(database|storage|store) (or disk )?is full|out of (memory|disk|space)` +
 		`|insufficient (storage|resources)|(space|bytes|messages|limits?|size) exceeded` +
 		`|too (large|big|many (clients|connections))|larger than max|exceeds? (the )?max|max(imum)? (number|payload)` +
 		`|MISCONF|read.only (transaction|mode)|rate.limit|permission denied|NOPERM|NOAUTH|not authori[sz]ed`)
-	// symptomError matches the errors that are not refusals, such as timeouts, lost connections and elections.
-	symptomError = lazyRegexp(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer|no (response|responders)` +
+	// nonRefusalErrorPattern matches the errors that are not refusals, such as timeouts, lost connections and elections.
+	nonRefusalErrorPattern = lazyRegexp(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer|no (response|responders)` +
 		`|connection|connect:|\bconn\b|\bdial|\bEOF\b|broken pipe|unreachable|no route|closed|transport|session` +
 		`|leader|quorum|election|primary|master|\bMOVED\b|redirect|CLUSTERDOWN|TRYAGAIN|read.?only replica` +
 		`|loading|starting up|shutting down|shut down|recovery|not yet accepting|stopped|exited|downstream` +
 		`|conflict|withdrawn|took no entry|replicas? (acknowledged|in time)`)
-	// clientErrorPrefix matches the text that clients put before the store's error message.
-	clientErrorPrefix = lazyRegexp(`^(no answer from [\w-]+: |rpc error: code = \w+ desc = )+`)
+	// clientErrorPrefixPattern matches the text that clients put before the store's error message.
+	clientErrorPrefixPattern = lazyRegexp(`^(no answer from [\w-]+: |rpc error: code = \w+ desc = )+`)
 )
 
 // A refusalClassifier classifies errors. It caches the last result, because most errors repeat.
 type refusalClassifier struct {
 	lastError string
-	lastKind  refusal
+	lastKind  refusalKind
 }
 
-func (r *refusalClassifier) classify(op *history.Op) refusal {
+func (r *refusalClassifier) classify(op *history.Op) refusalKind {
 	if op.Outcome == history.OK || op.Error == "" {
 		return notRefused
 	}
 	if op.Error != r.lastError {
 		r.lastError = strings.Clone(op.Error)
-		r.lastKind = refusalOf(op.Error)
+		r.lastKind = classifyRefusal(op.Error)
 	}
 	return r.lastKind
 }
 
-func refusalOf(text string) refusal {
+func classifyRefusal(text string) refusalKind {
 	text = text[:min(len(text), maxMatchBytes)]
 	switch {
-	case limitError().MatchString(text):
+	case limitErrorPattern().MatchString(text):
 		return refusedByLimit
-	case symptomError().MatchString(text):
+	case nonRefusalErrorPattern().MatchString(text):
 		return notRefused
 	}
 	return refusedOther
@@ -83,14 +83,14 @@ func (e *Evidence) Refusals() (spans []Span) {
 		s := Span{op.Call, op.Return}
 		if n := len(periods) - 1; n >= 0 && periods[n].widen(second).touches(s) {
 			periods[n] = period{Span{min(periods[n].From, s.From), max(periods[n].To, s.To)}, periods[n].refused + 1}
-		} else if n >= 0 && periods[n].refused < minOps {
+		} else if n >= 0 && periods[n].refused < minSampleOps {
 			periods[n] = period{s, 1}
 		} else {
 			periods = append(periods, period{s, 1})
 		}
 	}
 	for _, p := range periods {
-		if p.refused >= minOps && e.countRefused(p.Span, refusedOther).share >= minRefusedShare {
+		if p.refused >= minSampleOps && e.countRefused(p.Span, refusedOther).share >= minRefusedShare {
 			spans = append(spans, p.Span)
 		}
 	}
@@ -107,7 +107,7 @@ type refusalStats struct {
 
 // countRefused counts the operations in s whose refusal is of kind minKind or higher. It returns the statistics of the
 // reads or of the writes, whichever had the larger fraction refused.
-func (e *Evidence) countRefused(s Span, minKind refusal) *refusalStats {
+func (e *Evidence) countRefused(s Span, minKind refusalKind) *refusalStats {
 	all := [2]*refusalStats{{className: "reads"}, {className: "writes"}}
 	var sent [2]float64
 	var errs refusalClassifier
@@ -115,8 +115,8 @@ func (e *Evidence) countRefused(s Span, minKind refusal) *refusalStats {
 		if op.Return == op.Call {
 			continue
 		}
-		r := all[classOf(op)]
-		sent[classOf(op)]++
+		r := all[readWriteIndex(op)]
+		sent[readWriteIndex(op)]++
 		if errs.classify(op) < minKind {
 			continue
 		}
@@ -132,7 +132,7 @@ func (e *Evidence) countRefused(s Span, minKind refusal) *refusalStats {
 		}
 	}
 	for class, r := range all {
-		r.share = r.count / max(sent[class], minOps)
+		r.share = r.count / max(sent[class], minSampleOps)
 	}
 	if all[0].share > all[1].share {
 		return all[0]
@@ -143,38 +143,38 @@ func (e *Evidence) countRefused(s Span, minKind refusal) *refusalStats {
 // detectRefusalsAtLimit finds a store that rejects operations because of a limit. When clients retry those operations,
 // requests queue up, which looks like any other bottleneck.
 func (q *windowAnalysis) detectRefusalsAtLimit() *run.Suspect {
-	if q.blames(0.5, outageCulprits) {
+	if q.topSuspectIsIn(0.5, outageCulprits) {
 		return nil
 	}
-	return q.refusalSuspect(refusedByLimit, confidenceLikely)
+	return q.findRefusalSuspect(refusedByLimit, confidenceLikely)
 }
 
 // detectOtherRefusals finds error replies that no slow resource explains. A slow store also sheds load, so a suspected
 // resource takes precedence.
 func (q *windowAnalysis) detectOtherRefusals() *run.Suspect {
 	slow := q.baselineLoad != nil && q.load.latency[1].Quantile(0.5) > 2*q.baselineLoad.latency[1].Quantile(0.5)
-	if q.blames(0.3, outageCulprits) ||
-		(slow && q.blames(0.3, externalCulprits, deviceCulprits, internalCulprits, []string{run.CulpritCPU})) {
+	if q.topSuspectIsIn(0.3, outageCulprits) ||
+		(slow && q.topSuspectIsIn(0.3, externalCulprits, deviceCulprits, internalCulprits, []string{run.CulpritCPU})) {
 		return nil
 	}
-	return q.refusalSuspect(refusedOther, confidencePossible)
+	return q.findRefusalSuspect(refusedOther, confidencePossible)
 }
 
-// refusalSuspect returns a suspect if clearly more operations were refused in the window than in the baseline, or nil.
-func (q *windowAnalysis) refusalSuspect(minKind refusal, confidence float64) *run.Suspect {
+// findRefusalSuspect returns a suspect if clearly more operations were refused in the window than in the baseline, or nil.
+func (q *windowAnalysis) findRefusalSuspect(minKind refusalKind, confidence float64) *run.Suspect {
 	r := q.countRefused(q.Span, minKind)
-	if r.count < minOps || r.share < minRefusedShare {
+	if r.count < minSampleOps || r.share < minRefusedShare {
 		return nil
 	}
 	if n := len(q.Baseline); q.baselineLoad != nil && q.countRefused(q.Baseline[n-1], minKind).share > r.share/2 {
 		return nil // the baseline had a similar share of refusals
 	}
-	s := q.newSuspect(run.CulpritRefused, confidence, max(r.share, q.shareOf(q.impact.affectedBy([]Span{r.Span}))))
-	if node, _ := r.nodes.top(); node != "" {
+	s := q.newSuspect(run.CulpritRefused, confidence, max(r.share, q.latencyShareOf(q.impact.affectedBy([]Span{r.Span}))))
+	if node, _ := r.nodes.mostFrequent(); node != "" {
 		s.Node = node
 	}
-	message, _ := r.messages.top()
-	message, _, _ = strings.Cut(clientErrorPrefix().ReplaceAllString(message, ""), "\n")
+	message, _ := r.messages.mostFrequent()
+	message, _, _ = strings.Cut(clientErrorPrefixPattern().ReplaceAllString(message, ""), "\n")
 	s.Onset = max(r.From, q.From)
 	s.End = min(r.To, q.To)
 	s.Evidence = []string{

@@ -26,9 +26,9 @@ var workFunctions = []workFunction{
 	{"snapshot", lazyRegexp(`rdbSave|(?i:(take|save|run|create|write|send)_?snapshot)`)},
 }
 
-// sampledWork returns the background work that the on-CPU stacks show, for stores that do not log such work. The times
+// readActivitiesFromStacks returns the background work that the on-CPU stacks show, for stores that do not log such work. The times
 // have the resolution of the stack records, which is one second.
-func sampledWork(fsys fs.FS) (all []activity) {
+func readActivitiesFromStacks(fsys fs.FS) (all []storeActivity) {
 	const minCPUShare = 0.15 // fraction of one CPU that the work must use
 	type key struct {
 		node string
@@ -59,9 +59,9 @@ func sampledWork(fsys fs.FS) (all []activity) {
 			}
 			i := slices.IndexFunc(workKinds, func(t workKind) bool { return t.name == workFunctions[kind].kindName })
 			latest[k] = len(all)
-			all = append(all, activity{
+			all = append(all, storeActivity{
 				Span: record, workKind: &workKinds[i], node: sample.Node, ended: true,
-				source: fmt.Sprintf("%s was on a CPU in %.100s", sample.Node, names[kind]),
+				evidenceText: fmt.Sprintf("%s was on a CPU in %.100s", sample.Node, names[kind]),
 			})
 		}
 	}
@@ -71,7 +71,7 @@ func sampledWork(fsys fs.FS) (all []activity) {
 // matchWorkFunction returns the index in workFunctions of the work that a stack shows, and the outermost matching
 // function. The index is -1 if no function matches.
 func matchWorkFunction(frames string) (kind int, function string) {
-	if !containsAny(strings.ToLower(frames), workWords) {
+	if !containsAny(strings.ToLower(frames), workFunctionKeywords) {
 		return -1, ""
 	}
 	for name := range strings.SplitSeq(frames, ";") {
@@ -84,5 +84,5 @@ func matchWorkFunction(frames string) (kind int, function string) {
 	return -1, ""
 }
 
-// workWords is a cheap prefilter: only stacks that contain one of these words are matched against the patterns.
-var workWords = []string{"vacuum", "defrag", "rewrite", "compaction", "checkpoint", "rdbsave", "snapshot"}
+// workFunctionKeywords is a cheap prefilter: only stacks that contain one of these words are matched against the patterns.
+var workFunctionKeywords = []string{"vacuum", "defrag", "rewrite", "compaction", "checkpoint", "rdbsave", "snapshot"}

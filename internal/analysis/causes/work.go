@@ -11,8 +11,8 @@ import (
 )
 
 // activities returns the activities in the nodes' logs that overlap s and belong to the given root cause.
-func (e *Evidence) activities(culprit string, s Span) (out []activity) {
-	for _, a := range e.loggedWork() {
+func (e *Evidence) activities(culprit string, s Span) (out []storeActivity) {
+	for _, a := range e.loggedActivities() {
 		if a.culprit == culprit && a.touches(s) {
 			out = append(out, a)
 		}
@@ -20,7 +20,7 @@ func (e *Evidence) activities(culprit string, s Span) (out []activity) {
 	return out
 }
 
-func spansOf(all []activity) (spans []Span) {
+func spansOf(all []storeActivity) (spans []Span) {
 	for _, a := range all {
 		spans = append(spans, a.Span)
 	}
@@ -31,55 +31,55 @@ func spansOf(all []activity) (spans []Span) {
 // were due, and requests at other times in the window were not slow. Work that only coincides with a slowdown fails one
 // of these tests.
 func (q *windowAnalysis) detectBackgroundWork() *run.Suspect {
-	if q.blames(0.3, outageCulprits, []string{run.CulpritDownstream}) {
+	if q.topSuspectIsIn(0.3, outageCulprits, []string{run.CulpritDownstream}) {
 		return nil
 	}
 	// Work that ran mostly outside the window, such as a checkpoint that is spread over a long time, is not the cause.
-	outsideWindow := func(a activity) bool { return !a.touches(q.Span) || a.overlap(q.widen(second)) < a.length()/3 }
+	outsideWindow := func(a storeActivity) bool { return !a.touches(q.Span) || a.overlap(q.widen(second)) < a.length()/3 }
 	work := slices.DeleteFunc(q.activities(run.CulpritBackground, q.Span), outsideWindow)
-	timed := slices.DeleteFunc(slices.Clone(work), func(a activity) bool { return a.instant })
+	timed := slices.DeleteFunc(slices.Clone(work), func(a storeActivity) bool { return a.lengthUnknown })
 	confidence := confidenceLikely
-	if !q.accountsFor(q.impact.affectedBy(spansOf(timed))) {
+	if !q.isSlowdownConfinedTo(q.impact.affectedBy(spansOf(timed))) {
 		// Fall back to less precise evidence. Stack samples give the time of the work only to the second. For work with
 		// a single log line, the stall around that line is taken as its duration.
-		if q.blames(0.3, externalCulprits, internalCulprits, []string{run.CulpritNetwork}) {
+		if q.topSuspectIsIn(0.3, externalCulprits, internalCulprits, []string{run.CulpritNetwork}) {
 			return nil
 		}
-		if len(work)-len(timed) <= minOps {
+		if len(work)-len(timed) <= minSampleOps {
 			for _, a := range work {
-				if a.instant && q.countInBaseline(a) == 0 && !q.blamesOtherThan(a.node) {
-					a.Span = q.outage(a.From)
+				if a.lengthUnknown && q.countInBaseline(a) == 0 && !q.topSuspectIsOnOtherNode(a.node) {
+					a.Span = q.clientOutageAround(a.From)
 					timed = append(timed, a)
 				}
 			}
 		}
-		timed = append(timed, slices.DeleteFunc(slices.Clone(q.stackWork()), outsideWindow)...)
+		timed = append(timed, slices.DeleteFunc(slices.Clone(q.stackActivities()), outsideWindow)...)
 		confidence = confidencePossible
 	}
 	affected := q.impact.affectedBy(spansOf(timed))
-	if !q.accountsFor(affected) {
+	if !q.isSlowdownConfinedTo(affected) {
 		return nil
 	}
-	main := q.mostHarmful(timed)
-	if baselineRuns := q.countInBaseline(main); baselineRuns > 0 || q.blames(0.5, externalCulprits) {
+	main := q.mostHarmfulActivity(timed)
+	if baselineRuns := q.countInBaseline(main); baselineRuns > 0 || q.topSuspectIsIn(0.5, externalCulprits) {
 		// A slow resource can prolong routine work until it covers the whole window. The resource is then the cause.
 		covers := affected.ops > 0.8*q.impact.total.ops
 		if covers && baselineRuns > 1 && len(timed) > 2 &&
-			q.blames(0.5, deviceCulprits, externalCulprits, internalCulprits) {
+			q.topSuspectIsIn(0.5, deviceCulprits, externalCulprits, internalCulprits) {
 			return nil
 		}
 		confidence = confidencePossible
 	}
-	s := q.blameWork(main, confidence, affected)
+	s := q.newActivitySuspect(main, confidence, affected)
 	s.Evidence[0] = main.name + " " + s.Evidence[0]
-	if n := len(slices.DeleteFunc(timed, func(a activity) bool { return a.node != main.node })); n > 1 {
+	if n := len(slices.DeleteFunc(timed, func(a storeActivity) bool { return a.node != main.node })); n > 1 {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%s ran %d background tasks in this period", main.node, n))
 	}
 	return s
 }
 
 // countInBaseline returns how often the same kind of work ran on the same node in the baseline.
-func (q *windowAnalysis) countInBaseline(a activity) (n int) {
+func (q *windowAnalysis) countInBaseline(a storeActivity) (n int) {
 	for _, b := range q.Baseline {
 		for _, other := range q.activities(a.culprit, b) {
 			if other.workKind == a.workKind && other.node == a.node && !other.touches(q.Span) {
@@ -90,26 +90,26 @@ func (q *windowAnalysis) countInBaseline(a activity) (n int) {
 	return n
 }
 
-// mostHarmful returns the activity that added the most latency. Replicas often do the same work at the same time, so it
+// mostHarmfulActivity returns the activity that added the most latency. Replicas often do the same work at the same time, so it
 // favors the node that serves the clients.
-func (q *windowAnalysis) mostHarmful(all []activity) activity {
-	serving, _ := q.load.nodes.top()
-	harm := func(a activity) float64 {
-		excess := q.impact.affectedBy([]Span{a.Span}).excess
+func (q *windowAnalysis) mostHarmfulActivity(all []storeActivity) storeActivity {
+	serving, _ := q.load.nodes.mostFrequent()
+	harm := func(a storeActivity) float64 {
+		excess := q.impact.affectedBy([]Span{a.Span}).excessLatency
 		if a.node == serving {
 			return 3 * excess
 		}
 		return excess
 	}
-	return slices.MaxFunc(all, func(a, b activity) int { return cmp.Compare(harm(a), harm(b)) })
+	return slices.MaxFunc(all, func(a, b storeActivity) int { return cmp.Compare(harm(a), harm(b)) })
 }
 
-// blameWork returns the suspect for an activity. The first line of its evidence gives the activity's duration and
+// newActivitySuspect returns the suspect for an activity. The first line of its evidence gives the activity's duration and
 // start.
-func (q *windowAnalysis) blameWork(a activity, confidence float64, affected impactSum) *run.Suspect {
-	s := q.newSuspect(a.culprit, confidence, q.shareOf(affected),
+func (q *windowAnalysis) newActivitySuspect(a storeActivity, confidence float64, affected impactSum) *run.Suspect {
+	s := q.newSuspect(a.culprit, confidence, q.latencyShareOf(affected),
 		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.At(a.From)),
-		a.source,
+		a.evidenceText,
 		fmt.Sprintf("%.0f requests that were due meanwhile took %s on average",
 			affected.ops, quantity.Time(int64(affected.latency/max(affected.ops, 1)))))
 	s.Node = a.node
@@ -120,13 +120,13 @@ func (q *windowAnalysis) blameWork(a activity, confidence float64, affected impa
 // detectDiskError finds an I/O error that a node logged at the start of a slowdown. No metric counts failed file
 // operations, so the resource diagnosis sees only the crash or the election that follows.
 func (q *windowAnalysis) detectDiskError() *run.Suspect {
-	crashed := q.blames(0, []string{run.CulpritDown})
-	if q.baselineLoad == nil || (!crashed && q.blames(0.3, run.Culprits)) {
+	crashed := q.topSuspectIsIn(0, []string{run.CulpritDown})
+	if q.baselineLoad == nil || (!crashed && q.topSuspectIsIn(0.3, run.Culprits)) {
 		return nil
 	}
-	for _, a := range q.activities(run.CulpritDisk, Span{q.From - second, q.onset().To}) {
+	for _, a := range q.activities(run.CulpritDisk, Span{q.From - second, q.onsetPeriod().To}) {
 		if (crashed && a.node == q.Suspects[0].Node) || (!crashed && a.node == q.Leader) {
-			s := q.newSuspect(a.culprit, confidencePossible, q.loadShare(), a.name+" at "+quantity.At(a.From), a.source)
+			s := q.newSuspect(a.culprit, confidencePossible, q.latencyShareOfLoad(), a.name+" at "+quantity.At(a.From), a.evidenceText)
 			s.Node = a.node
 			s.Remedy = "free space on the data directory's disk, or replace the disk"
 			s.Command = "df -h DATA_DIR; journalctl -k --grep 'I/O error'"
@@ -147,13 +147,13 @@ func (q *windowAnalysis) detectRecovery() *run.Suspect {
 		return nil
 	}
 	if last := &all[len(all)-1]; !last.ended {
-		if outage := q.outage(last.From); outage.To >= q.To && q.startsIn(last.node, Span{last.From, outage.To}) == 0 {
+		if outage := q.clientOutageAround(last.From); outage.To >= q.To && q.countNodeStarts(last.node, Span{last.From, outage.To}) == 0 {
 			last.To = outage.To // the node was still recovering when the load ended
 		}
 	}
-	main := slices.MaxFunc(all, func(a, b activity) int { return cmp.Compare(a.length(), b.length()) })
-	outage := q.outage(main.From + main.length()/2)
-	all = slices.DeleteFunc(all, func(a activity) bool { return a.node != main.node || !a.touches(outage) })
+	main := slices.MaxFunc(all, func(a, b storeActivity) int { return cmp.Compare(a.length(), b.length()) })
+	outage := q.clientOutageAround(main.From + main.length()/2)
+	all = slices.DeleteFunc(all, func(a storeActivity) bool { return a.node != main.node || !a.touches(outage) })
 	var replay, down, until int64
 	for _, a := range all {
 		replay += Span{max(a.From, until), a.To}.overlap(outage)
@@ -164,21 +164,21 @@ func (q *windowAnalysis) detectRecovery() *run.Suspect {
 	}
 	// If the node did not restart, it is a new leader that applies its log, and a slow disk or link is the better
 	// explanation. If it restarted several times, it is in a crash loop, which counts as downtime.
-	starts := q.startsIn(main.node, outage.widen(second/4))
+	starts := q.countNodeStarts(main.node, outage.widen(second/4))
 	if replay < max(minRecoveryTime, down, outage.length()*2/5) || starts > 1 || (starts == 0 && len(q.Suspects) > 0) {
 		return nil
 	}
 	// If another node ended the outage, clients waited for a failover.
-	failover := func(a activity) bool { return a.node != main.node && outage.widen(second/4).contains(a.To) }
-	if next, _ := q.measure(Span{outage.To, outage.To + second/4}).nodes.top(); next != "" && next != main.node &&
+	failover := func(a storeActivity) bool { return a.node != main.node && outage.widen(second/4).contains(a.To) }
+	if next, _ := q.measureLoad(Span{outage.To, outage.To + second/4}).nodes.mostFrequent(); next != "" && next != main.node &&
 		(outage.To < until || slices.ContainsFunc(q.events().leaderChanges, failover)) {
 		return nil
 	}
 	affected := q.impact.affectedBy([]Span{outage})
-	if q.shareOf(affected) < 0.5 {
+	if q.latencyShareOf(affected) < 0.5 {
 		return nil
 	}
-	s := q.blameWork(main, confidenceLikely, affected)
+	s := q.newActivitySuspect(main, confidenceLikely, affected)
 	*s.Share *= float64(replay) / float64(outage.length())
 	s.Evidence[0] = fmt.Sprintf("log replay and loading took %s of an outage of %s",
 		quantity.Time(replay), quantity.Time(outage.length()))
@@ -188,8 +188,8 @@ func (q *windowAnalysis) detectRecovery() *run.Suspect {
 	return s
 }
 
-// startsIn counts the starts of a node's process in a period.
-func (e *Evidence) startsIn(node string, s Span) (n int) {
+// countNodeStarts counts the starts of a node's process in a period.
+func (e *Evidence) countNodeStarts(node string, s Span) (n int) {
 	for _, t := range e.events().starts[node] {
 		if s.contains(t) {
 			n++
@@ -209,13 +209,13 @@ const maxShutdownTime = 2 * second
 // slow resource is attributed to that cause. If the leader logged a lost quorum first, the network is blamed.
 func (q *windowAnalysis) detectElection() *run.Suspect {
 	won := q.elections(Span{q.From, q.To + second/4})
-	if len(won) == 0 || q.blames(0, outageCulprits) || q.blames(0.3, externalCulprits, internalCulprits) {
+	if len(won) == 0 || q.topSuspectIsIn(0, outageCulprits) || q.topSuspectIsIn(0.3, externalCulprits, internalCulprits) {
 		return nil
 	}
 	var waits []Span
 	var leaderless, longest int64
 	for _, a := range won[:min(len(won), maxElections)] {
-		wait := q.outage(a.To)
+		wait := q.clientOutageAround(a.To)
 		if q.anyNodeStalled(wait) {
 			return nil
 		}
@@ -227,11 +227,11 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 	unstable := q.baselineLoad == nil && len(won) >= 3
 	// failed is true if the old leader failed instead of handing over its leadership.
 	failed := longest > maxHandoverTime && !unstable
-	if failed && q.blames(0.1, deviceCulprits, []string{run.CulpritCPU}) {
+	if failed && q.topSuspectIsIn(0.1, deviceCulprits, []string{run.CulpritCPU}) {
 		return nil
 	}
 	affected := q.impact.affectedBy(waits)
-	if !q.accountsFor(affected) {
+	if !q.isSlowdownConfinedTo(affected) {
 		return nil
 	}
 	first := won[0]
@@ -239,17 +239,17 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 	if len(won) > 1 {
 		text = fmt.Sprintf("%d elections from %s on", len(won), quantity.At(first.To))
 	}
-	s := q.newSuspect(run.CulpritElection, confidencePossible, q.shareOf(affected),
+	s := q.newSuspect(run.CulpritElection, confidencePossible, q.latencyShareOf(affected),
 		text+"; no write succeeded for "+quantity.Time(leaderless), "no node was down or stopped at that time")
 	s.Node = cmp.Or(q.Leader, first.node)
 	s.Onset = max(waits[0].From, q.From)
-	if first.source != "" {
-		s.Evidence = append(s.Evidence, first.source)
+	if first.evidenceText != "" {
+		s.Evidence = append(s.Evidence, first.evidenceText)
 	}
 	for _, a := range q.activities(run.CulpritNetwork, waits[0].widen(second/4)) {
 		if failed && a.node == s.Node {
 			s.Culprit = a.culprit
-			s.Evidence = []string{a.name + ", and then an election", a.source, s.Evidence[0]}
+			s.Evidence = []string{a.name + ", and then an election", a.evidenceText, s.Evidence[0]}
 			break
 		}
 	}
@@ -262,14 +262,14 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 	return s
 }
 
-// withFailover returns the window's suspects. If the strongest suspect is a node's outage, it adds the election that
+// suspectsWithFailoverEvidence returns the window's suspects. If the strongest suspect is a node's outage, it adds the election that
 // followed to that suspect's evidence.
-func (q *windowAnalysis) withFailover() []run.Suspect {
-	if !q.blames(0, outageCulprits) {
+func (q *windowAnalysis) suspectsWithFailoverEvidence() []run.Suspect {
+	if !q.topSuspectIsIn(0, outageCulprits) {
 		return q.Suspects
 	}
 	for _, a := range q.elections(q.Span) {
-		if wait := q.outage(a.To); a.node != q.Suspects[0].Node && q.anyNodeStalled(wait) {
+		if wait := q.clientOutageAround(a.To); a.node != q.Suspects[0].Node && q.anyNodeStalled(wait) {
 			out := slices.Clone(q.Suspects)
 			out[0].Evidence = append(slices.Clip(out[0].Evidence), fmt.Sprintf(
 				"%s won the election at %s; no write succeeded for %s",
@@ -297,8 +297,8 @@ func (e *Evidence) Handovers() (spans []Span) {
 	won := e.elections(Span{second, math.MaxInt64})
 	for _, a := range won[:min(len(won), maxElections)] {
 		wait := e.outageAround(a.To, 1)
-		before := e.measure(Span{wait.From - second, wait.From - second/4})
-		during := e.measure(wait)
+		before := e.measureLoad(Span{wait.From - second, wait.From - second/4})
+		during := e.measureLoad(wait)
 		impact := before.rate(before.writes)*wait.seconds() > 4 && wait.length() > 40*millisecond &&
 			during.latency[1].Max() > before.latency[1].Quantile(0.9)+wait.length()/3
 		if impact && wait.length() <= 2*maxHandoverTime && !e.anyNodeStalled(wait) {
@@ -309,15 +309,15 @@ func (e *Evidence) Handovers() (spans []Span) {
 }
 
 // elections returns the elections that ended in a period, from the logs and from the roles that the nodes reported.
-func (e *Evidence) elections(near Span) []activity {
-	won := slices.DeleteFunc(e.activities(run.CulpritElection, near), func(a activity) bool { return !a.ended })
+func (e *Evidence) elections(near Span) []storeActivity {
+	won := slices.DeleteFunc(e.activities(run.CulpritElection, near), func(a storeActivity) bool { return !a.ended })
 	for _, reported := range e.events().leaderChanges {
-		if near.contains(reported.To) && !slices.ContainsFunc(won, func(a activity) bool {
+		if near.contains(reported.To) && !slices.ContainsFunc(won, func(a storeActivity) bool {
 			return a.node == reported.node && a.widen(second).contains(reported.To)
 		}) {
 			won = append(won, reported)
 		}
 	}
-	slices.SortFunc(won, func(a, b activity) int { return cmp.Compare(a.To, b.To) })
+	slices.SortFunc(won, func(a, b storeActivity) int { return cmp.Compare(a.To, b.To) })
 	return won
 }
