@@ -181,17 +181,17 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 	}{
 		{name: "nothing"},
 		{
-			name: "a burst", simulation: simulation{rate: stepDuringSlowdown(200, 2000)},
+			name: "a burst of requests", simulation: simulation{rate: stepDuringSlowdown(200, 2000)},
 			blamed: "cpu", want: "overload", wantEvidence: "from 200/s to 2000/s",
 		},
 		{name: "lost capacity", simulation: simulation{service: slowServiceTime(1e7)}, blamed: "disk", want: "disk"},
 		{name: "lost capacity without a suspect", simulation: simulation{service: slowServiceTime(1e7), cpus: 1}},
 		{
-			name: "always too much", simulation: simulation{rate: always(2000), cpus: 1}, window: wholeRun,
+			name: "the load is always above the capacity", simulation: simulation{rate: always(2000), cpus: 1}, window: wholeRun,
 			blamed: "cpu", want: "overload", wantEvidence: "2000/s were offered and 1000/s served",
 		},
 		{
-			name: "always behind a slow disk", simulation: simulation{rate: always(2000), cpus: 0.1}, window: wholeRun,
+			name: "a permanent backlog behind a slow disk", simulation: simulation{rate: always(2000), cpus: 0.1}, window: wholeRun,
 			blamed: "disk", want: "disk",
 		},
 		{name: "a long outage", simulation: simulation{stalls: []Span{{secondsToNS(2), secondsToNS(9)}}, cpus: 1}, window: wholeRun},
@@ -204,7 +204,7 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 			blamed: "locks", want: "hot_key",
 		},
 		{
-			name:       "a fault beside a hot key",
+			name:       "a slow disk while a key is always hot",
 			simulation: simulation{change: hotKeyDuring(wholeRun), service: slowServiceTime(4e6)},
 			blamed:     "disk", want: "disk",
 		},
@@ -216,13 +216,13 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 			}},
 		},
 		{
-			name: "a flood from the clients' side", blamed: "network", want: "network",
+			name: "unrelated traffic on the clients' link", blamed: "network", want: "network",
 			simulation: simulation{service: slowServiceTime(4e6), size: func(t int64) (int, int) {
 				return int(stepDuringSlowdown(256, 256<<10)(t)), 256
 			}},
 		},
 		{
-			name: "always large", simulation: simulation{valueSize: 512 << 10}, window: wholeRun,
+			name: "values are always large", simulation: simulation{valueSize: 512 << 10}, window: wholeRun,
 			blamed: "cpu", want: "large_values",
 		},
 		{
@@ -276,7 +276,7 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 			},
 		},
 		{
-			name: "a spread checkpoint", window: afterStall, blamed: "disk", want: "disk",
+			name: "a checkpoint spread over the whole run", window: afterStall, blamed: "disk", want: "disk",
 			simulation: simulation{
 				stalls: []Span{stall}, log: map[float64]string{0.5: "checkpoint starting", 14: "checkpoint complete"},
 			},
@@ -322,7 +322,7 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n1", 1)}},
 		},
 		{
-			name: "a long replay", window: afterStall, blamed: "down", want: "recovery", wantEvidence: "took 800ms",
+			name: "a long log replay", window: afterStall, blamed: "down", want: "recovery", wantEvidence: "took 800ms",
 			simulation: simulation{
 				stalls: []Span{stall}, events: nodeDownEvents(Span{secondsToNS(4.1), secondsToNS(4.2)}),
 				log: map[float64]string{4.3: "redo starts at 0/1", 5.1: "redo done at 0/2"},
@@ -336,13 +336,13 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 			},
 		},
 		{
-			name: "a quota", blamed: "locks", want: "refused",
+			name: "writes are refused at a quota", blamed: "locks", want: "refused",
 			wantEvidence: "n1 refused 300 writes: database space exceeded",
 			simulation:   simulation{change: failWrites(slowdownSpan, "n1: database space exceeded")},
 		},
-		{name: "another message", simulation: simulation{change: failWrites(slowdownSpan, "ERR no")}, want: "refused"},
+		{name: "writes are refused with an unknown error", simulation: simulation{change: failWrites(slowdownSpan, "ERR no")}, want: "refused"},
 		{
-			name: "shedding behind a slow disk", blamed: "disk", want: "disk",
+			name: "load shedding caused by a slow disk", blamed: "disk", want: "disk",
 			simulation: simulation{change: failWrites(slowdownSpan, "UNAVAIL overloaded"), service: slowServiceTime(1e7)},
 		},
 		{name: "timeouts", simulation: simulation{change: failWrites(slowdownSpan, "no answer from n1: i/o timeout")}},
