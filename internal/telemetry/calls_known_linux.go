@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// calls maps the number of a system call to the metric that counts the threads waiting in it.
+// metricBySyscall maps the number of a system call to the metric that counts the threads waiting in that call.
 var calls = indexBySyscall(map[string][]int{
 	run.ThreadsInFsync: {
 		unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC_FILE_RANGE, unix.SYS_SYNCFS, unix.SYS_SYNC,

@@ -15,7 +15,7 @@ var canReadThreadSyscalls = sync.OnceValue(func() bool {
 	return err == nil && len(calls) > 0
 })
 
-// indexBySyscall inverts lists of system call numbers by metric into a map from number to metric.
+// indexBySyscall takes a list of system call numbers for each metric, and returns a map from each number to its metric.
 func indexBySyscall(lists map[string][]int) map[int]string {
 	all := map[int]string{}
 	for what, nrs := range lists {

@@ -2,5 +2,5 @@
 
 package telemetry
 
-// calls is empty, because the system call numbers of this architecture are not listed.
+// metricBySyscall is empty, because the system call numbers of this architecture are not listed.
 var calls map[int]string

@@ -45,7 +45,8 @@ timeline: {warmup: 2s, baseline: %v}
 // BenchmarkWatchingARun measures the cost of observing the nodes during a run, in percent of a core per node. The cost
 // has three parts:
 //   - the CPU time of brownout's supervisor
-//   - the time that a node spends answering the supervisor and watching itself, from a profile of the leader
+//   - the time that a node spends responding to the supervisor and detecting its own stalls, from a profile of the
+//     leader
 //   - the time in the supervisor's BPF programs, whichever process they ran for
 //
 // Run it with:
@@ -125,7 +126,8 @@ func bpfTime(pid int) (sum time.Duration) {
 	return sum
 }
 
-// profileLeader writes a profile of a node's program to a file.
+// profileLeader writes a CPU profile to file. It profiles the first kvserver process among the supervisor's
+// descendants.
 func profileLeader(b *testing.B, supervisor int, file string) {
 	b.Helper()
 	node := 0

@@ -24,8 +24,8 @@ func cpuList(t *testing.T, list string) []int {
 	return cpus
 }
 
-// readingsOneSecondApart returns two host readings. load maps lists of CPUs to how busy they were in between, in
-// percent.
+// readingsOneSecondApart returns two readings of the host's CPU counters. load maps lists of CPUs to how busy they were
+// between the readings, in percent.
 func readingsOneSecondApart(t *testing.T, allowed string, load map[string]int) (first, last reading) {
 	t.Helper()
 	read := func(second int) reading {
@@ -58,9 +58,10 @@ func TestCPUUseOfAllAndOfConfinedCPUs(t *testing.T) {
 		allowed, pinned string
 		load            map[string]int
 		testbed, nodes  time.Duration
-		quota           time.Duration // CPU time per second of an outer quota that throttled; 0 for none
-		all             run.CPUUse
-		confined        *run.CPUUse
+		// CPU time per second allowed by an outer cgroup quota that throttled brownout; 0 for none
+		quota    time.Duration
+		all      run.CPUUse
+		confined *run.CPUUse
 	}{
 		{
 			name: "2 shared CPUs", allowed: "0-1", load: map[string]int{"0-1": 100}, testbed: s,

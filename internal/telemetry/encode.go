@@ -9,9 +9,10 @@ import (
 	"brownout/internal/run"
 )
 
-// An encoder writes samples as [json.Marshal] does, at a fraction of its cost. The zero value is ready for use.
+// A jsonSampleEncoder encodes samples exactly as [json.Marshal] does, at a fraction of its cost. The zero value is
+// ready for use.
 type encoder struct {
-	names  map[[2]string][]string // sorted names of the last sample, by node and source
+	names  map[[2]string][]string // sorted metric names of the previous sample, by node and source
 	values []float64
 }
 

@@ -17,10 +17,12 @@ import (
 
 // A Host measures the machine's activity, and the part of it that other programs cause.
 type Host struct {
-	Probe *Probe // optional disk and timer probe
-	// Testbed optionally returns brownout's own CPU time without the nodes'. Parts then include a [run.CPUUse].
+	Probe *Probe // optional probe that measures the host's fsync latency and timer delays
+	// Testbed optionally returns brownout's own CPU time, without that of the nodes. If it is set, the results of
+	// [Host.Parts] include a [run.CPUUse].
 	Testbed func() time.Duration
-	// TestbedCPUs are the CPUs to which the testbed is pinned; nil if it shares all with the nodes.
+	// TestbedCPUs are the CPUs to which brownout itself is pinned. It is nil if brownout shares all CPUs with the
+	// nodes.
 	TestbedCPUs []int
 
 	ownCPUTime func() time.Duration
@@ -41,7 +43,7 @@ type reading struct {
 	at         time.Time
 }
 
-// NewHost starts measuring. own returns the cumulative CPU time of brownout and its nodes; see [CPUTime].
+// NewHost starts measuring the host. own returns the cumulative CPU time of brownout and its nodes; see [CPUTime].
 func NewHost(own func() time.Duration) (*Host, error) {
 	h := &Host{ownCPUTime: own, quotas: cgroup.OuterQuotas()}
 	r, _, err := h.read()
@@ -64,14 +66,14 @@ func (h *Host) read() (reading, proc.Host, error) {
 	if h.ownCPUTime != nil {
 		r.ownCPU = h.ownCPUTime()
 	}
-	// fails on a kernel without PSI, where the pressure stays 0
+	// The read fails on a kernel without pressure stall information (PSI), and the pressure then stays 0.
 	if p, err := proc.ReadPressure("/proc/pressure/cpu"); err == nil {
 		r.pressure = p.Some.Total
 	}
 	return r, st, nil
 }
 
-// Source returns the host's metrics as a source.
+// Source returns the [Source] that samples the host's metrics.
 func (h *Host) Source() Source {
 	return Source{Node: "host", Name: run.HostSource, Read: func(context.Context) (map[string]float64, error) {
 		r, st, err := h.read()
@@ -121,8 +123,8 @@ func (h *Host) Noise() (run.Noise, error) {
 	return r.noiseSince(h.first), nil
 }
 
-// noiseSince returns the host's noise between two readings. The kernel counts CPU time in ticks of 10 ms, so the shares
-// are imprecise for intervals under a second.
+// noiseSince returns the CPU use of other programs, the CPU steal and the throttling between two readings. The kernel
+// counts CPU time in ticks of 10 ms, so the shares are imprecise for intervals under a second.
 func (r reading) noiseSince(first reading) run.Noise {
 	d := r.allowedCPUSince(first)
 	var n run.Noise
@@ -142,8 +144,8 @@ func (r reading) noiseSince(first reading) run.Noise {
 // CPUs are of no use to the nodes, and busy ones do not disturb them.
 func (r reading) allowedCPUSince(first reading) proc.CPU { return r.stat.Since(first.stat, r.allowed) }
 
-// useSince breaks down the time of some CPUs between two readings, provided that the testbed ran only on those. It
-// returns nil if the kernel counted no time.
+// cpuUseSince returns how the given CPUs were used between two readings, assuming that brownout ran only on those CPUs.
+// It returns nil if the kernel counted no time.
 func (r reading) useSince(first reading, cpus []int) *run.CPUUse {
 	d := r.stat.Since(first.stat, cpus)
 	if d.Total() <= 0 {
@@ -156,9 +158,9 @@ func (r reading) useSince(first reading, cpus []int) *run.CPUUse {
 	}
 }
 
-// confinedUseSince breaks down the CPU time to which the testbed was confined between two readings: that of the CPUs
-// to which it is pinned, or that of an outer quota which throttled it. Of several, it returns the one with the least
-// idle time. It returns nil if the testbed could use all allowed CPUs.
+// confinedCPUUseSince returns how the CPU capacity to which brownout was confined was used between two readings. That
+// capacity is either the CPUs to which brownout is pinned, or an outer cgroup quota that throttled it. If there are
+// several such limits, it uses the one with the least idle time. It returns nil if brownout could use all allowed CPUs.
 func (r reading) confinedUseSince(first reading, pinned []int) *run.CPUUse {
 	tightest := r.useSince(first, pinned)
 	for i, now := range r.quotas {
@@ -179,12 +181,13 @@ func (r reading) confinedUseSince(first reading, pinned []int) *run.CPUUse {
 
 func shareOf(part, whole time.Duration) float64 { return min(1, max(0, float64(part)/float64(whole))) }
 
-// minPartInterval is the shortest interval that [Host.Parts] samples at. The kernel counts CPU time in ticks of 10 ms,
-// so shorter intervals would be imprecise.
+// minNoiseInterval is the shortest interval at which [Host.Parts] samples the host. The kernel counts CPU time in ticks
+// of 10 ms, so shorter intervals would be imprecise.
 const minPartInterval = 500 * time.Millisecond
 
-// Parts measures the activity of other programs in short intervals until ctx ends. The intervals grow with total, the
-// expected duration, so that there are at most a few hundred.
+// Parts measures the activity of other programs in consecutive short intervals until ctx ends, and returns one result
+// for each interval. total is the expected duration. The intervals grow with it, so that there are at most a few
+// hundred.
 func (h *Host) Parts(ctx context.Context, c clock.Clock, total time.Duration) (parts []run.HostPart, err error) {
 	tick := beat.New(max(minPartInterval, total/500), 0)
 	defer tick.Stop()
@@ -248,8 +251,9 @@ func CPUTime(pids ...int) time.Duration {
 	return sum
 }
 
-// Noise measures the host for d: CPU pressure, the CPU share of other programs, and fsync latency in dir. own returns
-// the CPU time to exclude; if it is nil, only this process is excluded.
+// Noise measures the host for the duration d: CPU pressure, the CPU share of other programs, and fsync latency in dir.
+// The optional function own returns the CPU time that does not count as other programs'. Without it, only this process
+// is excluded.
 func Noise(ctx context.Context, dir string, d time.Duration, own ...func() time.Duration) (run.Noise, error) {
 	mine := func() time.Duration { return CPUTime(0) }
 	if len(own) > 0 {

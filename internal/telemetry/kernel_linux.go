@@ -18,7 +18,8 @@ var kernelMetricNames = map[tracepoint.Counter]string{
 	tracepoint.Disks: run.KernelDiskSleeps, tracepoint.Fault: run.KernelFault, tracepoint.Reclaim: run.KernelReclaim,
 }
 
-// A Traced identifies a node's group of processes in the tracepoint counters. The zero value has no metrics.
+// A Traced identifies the group under which the kernel tracepoints count a node's processes. The zero value has no
+// metrics.
 type Traced struct {
 	Threads *tracepoint.Threads
 	Group   int

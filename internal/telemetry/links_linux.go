@@ -14,10 +14,11 @@ import (
 )
 
 const (
+	// linkMagic is the first four bytes of every probe packet.
 	linkMagic         = 0xb0b0_0002
 	linkProbeSize     = 20      // probe size in bytes: magic, sender, receiver, send time
 	linkBufferSize    = 1 << 16 // size in bytes of each socket's receive buffer
-	maxProbesPerRound = 100     // a thousand probes a second, which costs about 1 % of a CPU
+	maxProbesPerRound = 100     // at ten rounds a second, this is 1000 probes a second, which costs about 1 % of a CPU
 )
 
 // A Box is an endpoint of link probes: an address in a network namespace.
@@ -38,14 +39,14 @@ type Links struct {
 	lastProbed []*link // links probed in the latest round
 }
 
-// A link is one direction between two endpoints.
+// A link holds the probe counters for one direction between two endpoints.
 type link struct {
 	from, to      int
 	sent, arrived float64
 	names         *linkNames    // metric names for the destination
 	delay         time.Duration // one-way delay of the latest probe that arrived
-	newArrival    bool          // a probe has arrived since the last sample
-	probed        bool          // a probe was sent in the previous round
+	newArrival    bool          // whether a probe has arrived since the last sample
+	probed        bool          // whether a probe was sent in the previous round
 }
 
 // linkNames holds the metric names for the links to one endpoint.
@@ -83,7 +84,8 @@ func (l *Links) Close() error {
 	return errors.Join(errs...)
 }
 
-// Sources returns one source per endpoint. Read them in order: the first receives and sends all probes.
+// Sources returns one source per endpoint. They must be read in order, because reading the first source receives and
+// sends the probes of all endpoints.
 func (l *Links) Sources() []Source {
 	var all []Source
 	for i, b := range l.endpoints {

@@ -50,10 +50,10 @@ func (l *Log) Write(s run.Sample) error {
 	return l.flushIfDue()
 }
 
-// WriteStacks is [Log.Write] for a stack sample.
+// WriteStacks is like [Log.Write], but for a stack sample.
 func (l *Log) WriteStacks(s run.StackSample) error { return l.writeJSON(s) }
 
-// WriteRequests is [Log.Write] for a request sample.
+// WriteRequests is like [Log.Write], but for a request sample.
 func (l *Log) WriteRequests(s run.RequestSample) error { return l.writeJSON(s) }
 
 func (l *Log) writeJSON(s any) error {

@@ -16,7 +16,7 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// A Node lists the origins of a node's metrics. Nil fields are skipped.
+// A Node lists where the metrics of one node come from. Nil fields are skipped.
 type Node struct {
 	Name  string
 	Group interface {
@@ -27,16 +27,18 @@ type Node struct {
 	Pids  func() ([]int, error) // lists the target's processes
 	NetNS *os.File              // namespace for TCP statistics
 	Peers map[netip.Addr]string // node names by address, to distinguish peers from clients
-	Admin Numbers               // the target's own metrics
-	Disk  DiskNumbers           // slowfs metrics; nil without slowfs
+	Admin Numbers               // returns the metrics that the target program exports itself
+	// returns the metrics of slowfs, the FUSE file system that injects disk faults; nil without slowfs
+	Disk DiskNumbers
 	// Device derives fsync metrics from the target's own, for nodes without slowfs; may be nil.
 	Device func(admin map[string]float64) map[string]float64
 	Traced Traced             // tracepoint counters of the processes
 	Extra  map[string]Numbers // further sources, by name
-	Tick   time.Duration      // sampling interval of the [Sampler]; default [Every]
+	Tick   time.Duration      // sampling interval of the [Sampler]; the default is [Every]
 }
 
-// DiskNumbers returns a function that lists slowfs' own metrics, and the fsync latency that the node saw.
+// DiskNumbers reads the disk metrics of a node that runs on slowfs. disk builds slowfs's own metrics when it is called,
+// and device holds the fsync latency that the node saw.
 type DiskNumbers func(ctx context.Context) (disk func() map[string]float64, device map[string]float64, err error)
 
 // skipTicks returns the [Source.Skip] that samples a source at the given interval.
@@ -51,7 +53,7 @@ func (n Node) clusterSizeFactor() int {
 const (
 	countersInterval  = 200 * time.Millisecond // doubled for more than nine nodes
 	tcpInterval       = 500 * time.Millisecond
-	diskMetricsStride = 5 // slowfs' own metrics are included in one of this many device samples
+	diskMetricsStride = 5 // slowfs's own metrics are sampled on only one of this many reads of the disk source
 )
 
 // NodeSources returns the sources of a node, and a function that closes their files.
@@ -98,7 +100,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 		skip := n.skipTicks(tcpInterval * time.Duration(n.clusterSizeFactor()))
 		add(run.TCPSource, false, skip, tcpReader(n, s))
 	}
-	var fsyncs fsyncHistogram // fed by slowfs, or without slowfs by the target's own metrics
+	var fsyncs fsyncHistogram // updated from slowfs, or from the target's own metrics if there is no slowfs
 	if n.Admin != nil {
 		var device map[string]float64
 		add(run.RuntimeSource, true, counters, func(ctx context.Context) (v map[string]float64, err error) {
@@ -143,7 +145,8 @@ func isFsyncBucket(name string, _ float64) bool {
 	return ok
 }
 
-// An fsyncHistogram holds the cumulative counts of the previous reading, by [run.FsyncBucketName].
+// An fsyncHistogram holds the cumulative fsync latency buckets from the previous sample, keyed by
+// [run.FsyncBucketName].
 type fsyncHistogram struct {
 	counts map[string]float64
 	total  float64

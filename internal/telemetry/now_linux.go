@@ -16,7 +16,8 @@ type Now struct {
 	Load1      *float64 `json:"load1"`
 	ForeignCPU float64  `json:"foreign_cpu"` // share of all CPU time that other programs use, 0..1
 	Steal      float64  `json:"steal"`       // share of all CPU time that the hypervisor steals, 0..1
-	// share of the time in which some task waited for a CPU, 0..1; likewise below
+	// CPUPressure, IOPressure and MemoryPressure are the shares of the time in which some task waited for a CPU, for
+	// I/O and for memory, each in 0..1.
 	CPUPressure    *float64 `json:"cpu_pressure"`
 	IOPressure     *float64 `json:"io_pressure"`
 	MemoryPressure *float64 `json:"memory_pressure"`
@@ -30,10 +31,10 @@ type Now struct {
 type Quota struct {
 	Cgroup    string        `json:"cgroup"`
 	CPUs      float64       `json:"cpus"`
-	Throttled time.Duration `json:"throttled_ns"` // since the cgroup was created
+	Throttled time.Duration `json:"throttled_ns"` // total throttled time since the cgroup was created
 }
 
-// Look measures the host for d, and fsync latency in dir.
+// Look measures the host's load for the duration d, and the fsync latency in dir.
 func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 	began := time.Now()
 	own := CPUTime(0)

@@ -12,11 +12,11 @@ import (
 // timerInterval is the period of the probe's timer. It equals stallPollInterval, so the timer causes no extra wake-ups.
 const timerInterval = stallPollInterval
 
-// A Probe detects host stalls that also affect the nodes: it runs a timer, and syncs a small file on the same device
-// and journal 20 times a second.
+// A Probe detects host stalls that also affect the nodes. It measures how late a timer fires, and 20 times a second it
+// syncs a small file on the same device and journal as the nodes' data.
 type Probe struct {
 	syncs *fsyncLoop
-	err   error // why the fsync probe could not start; syncs is nil then
+	err   error // the reason why the fsync probe could not start; if it is set, fsyncLoop is nil
 
 	timer *beat.Ticker
 }

@@ -17,10 +17,12 @@ import (
 
 const (
 	maxThreadsPerRound = 64 // a node with more threads has them polled in rotation
-	processListTicks   = 5  // ticks between listings of the processes, which cost as much as polling them
+	processListTicks   = 5  // ticks between listings of the processes; a listing costs as much as polling them
 	idleAfterPolls     = 10 // a thread is idle after this many polls without CPU time
 	idlePollTicks      = 4  // ticks between polls of an idle thread
-	longIdleAfterPolls = 15 // polls without CPU time: three seconds, longer than the period of a background fsync
+	// a thread is long idle after this many polls without CPU time, which is three seconds and longer than the period
+	// of a background fsync
+	longIdleAfterPolls = 15
 	longIdlePollTicks  = 10
 )
 
@@ -35,20 +37,20 @@ type processPoller struct {
 	skipRounds          int // rounds to skip between readings of the counters; thread states are read in every round
 	roundsUntilCounters int // rounds left until the counters are read again
 
-	allStopped bool // all processes were stopped or frozen when the counters were last read
+	allStopped bool // whether all processes were stopped or frozen when the counters were last read
 
 	pids          []int
 	round         int
 	nextListRound int // round in which pids is listed again
 	threads       []*thread
-	threadExited  bool // a thread has exited, so the threads must be listed again
+	threadExited  bool // whether a thread has exited, so that the threads must be listed again
 	cursor        int  // index in threads of the thread that was polled last
 	files         *proc.Reader
 
 	io, sched, stateCounts, kernel map[string]float64 // metrics of the last round, one map for each source
 	total                          proc.SchedStat     // sum over all threads so far, including those that have exited
 	busiest                        proc.SchedStat     // sum over all rounds of each round's busiest thread
-	gcTime                         time.Duration      // CPU time of GC threads
+	gcTime                         time.Duration      // total CPU time of garbage collector threads
 	hasGC                          bool
 }
 
@@ -61,7 +63,7 @@ type thread struct {
 	states             []string // thread-state metrics that the thread counted toward at the last poll
 	idlePolls          int      // consecutive polls in which the thread had used no CPU time
 	lastPollRound      int      // round of the last poll; 0 before the first
-	name               []byte   // the thread's comm; nil until it is read
+	name               []byte   // the thread's name from /proc; nil until it is read
 }
 
 func newProcessPoller(files *proc.Reader, list func() ([]int, error), frozen func() bool) *processPoller {
@@ -308,7 +310,7 @@ func (p *processPoller) countStates(t *thread) {
 	}
 }
 
-// classify determines what a thread is doing or waiting for, and appends that to t.states.
+// classifyThread determines what a thread is doing or waiting for, and appends the matching metric names to t.states.
 func (p *processPoller) classify(t *thread) {
 	if !canReadThreadSyscalls() {
 		p.readState(t)
@@ -343,14 +345,14 @@ func (p *processPoller) classify(t *thread) {
 	if metric != "" {
 		t.states = append(t.states, metric)
 	}
-	// futex and poll waits are never uninterruptible (state D)
+	// Waits in futex and poll are never uninterruptible (state D), so their state need not be read.
 	if metric != run.ThreadsInFutex && metric != run.ThreadsInPoll {
 		p.readState(t)
 	}
 }
 
-// readState returns a thread's state letter, and whether it is an io_uring worker in uninterruptible sleep. It also
-// adds to t.states what the letter implies.
+// readState returns a thread's state letter from /proc, and whether the thread is an io_uring worker in uninterruptible
+// sleep. It also appends to t.states the metric that the letter implies.
 func (p *processPoller) readState(t *thread) (state byte, worker bool) {
 	b := p.read(t.procDir + "stat")
 	name := bytes.IndexByte(b, '(')
@@ -370,8 +372,8 @@ func (p *processPoller) readState(t *thread) (state byte, worker bool) {
 	return state, state == 'D' && bytes.HasPrefix(b[name+1:], []byte("iou-wrk"))
 }
 
-// metricForFD returns the metric for a thread that waits on a descriptor: that of files or of sockets, or "" for
-// others, such as pipes.
+// metricForFD returns the metric that counts a thread waiting on the given descriptor: the metric for files or that for
+// sockets. It returns "" for other descriptors, such as pipes.
 func (p *processPoller) metricForFD(t *thread, descriptor string) string {
 	fd, err := strconv.ParseUint(descriptor, 0, 64)
 	if err != nil {

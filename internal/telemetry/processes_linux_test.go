@@ -177,7 +177,8 @@ func TestThreadsPolledPerRoundAreBounded(t *testing.T) {
 		}
 	}
 	n := len(p.threads)
-	ofRuntime := n - len(waiting) // on a busy host, the newest of these may not have had a time slice yet
+	// number of the Go runtime's other threads; on a busy host, the newest may not have had a time slice yet
+	ofRuntime := n - len(waiting)
 	if ofRuntime < 0 || seen > maxThreadsPerRound || seen < maxThreadsPerRound-ofRuntime ||
 		(canReadThreadSyscalls() && p.stateCounts[run.ThreadsInFutex] < float64(len(waiting))*0.8) {
 		t.Errorf("of %d threads %d were looked at, want %d; they are %v", n, seen, maxThreadsPerRound, p.stateCounts)

@@ -2,9 +2,11 @@
 //
 // A [Source] returns the metrics of one node. One loop ticks ten times a second and reads the sources that are due.
 // Sources that can block, such as a frozen program, have their own goroutines, so a stalled node never delays the
-// others' samples. Metrics are cumulative counters or gauges; readers compute rates. [run.Metrics] lists the names.
+// samples of other nodes. Metrics are cumulative counters or gauges; readers compute rates. [run.Metrics] lists the
+// names.
 //
-// The package knows no plan and no fault: it records only what an operator's dashboard would show.
+// The package has no access to the plan or the injected faults. It records only what an operator's dashboard would
+// show.
 package telemetry
 
 import (
@@ -19,22 +21,23 @@ import (
 	"brownout/internal/telemetry/cost"
 )
 
-// Numbers returns metrics by name; it may block until ctx ends.
+// Numbers is a function that returns metric values by name. It may block until ctx ends.
 type Numbers func(ctx context.Context) (map[string]float64, error)
 
-// A Source is one origin of metrics on one node.
+// A Source is one provider of metrics for one node, such as its cgroup or its TCP sockets.
 type Source struct {
 	Node   string        // node name, "host" or "client"
 	Name   string        // source name, such as [run.CgroupSource]
-	Slow   bool          // may block: read in a goroutine of its own
+	Slow   bool          // whether Read may block, and so runs in a goroutine of its own
 	Skip   int           // ticks to skip between samples, for expensive sources
-	Within time.Duration // timeout of a slow read; default 1s
+	Within time.Duration // timeout of a read that may block; the default is 1s
 	Read   Numbers
-	Also   []Part
+	// Also lists further sources whose metrics come from the same call of Read.
+	Also []Part
 }
 
-// A Part is a second source that is filled by the same read. Numbers is called after each successful Read and may
-// return nil.
+// A Part is an additional source whose metrics come from another source's read. Its function is called after each
+// successful read, and may return nil.
 type Part struct {
 	Name    string // source name, such as [run.SchedSource]
 	Numbers func() map[string]float64
@@ -43,25 +46,27 @@ type Part struct {
 // Every is the default sampling interval.
 const Every = 100 * time.Millisecond
 
-// slowReadPhase is the offset in each period at which slow sources are read. The stall probes wake the process then
-// anyway, and samples of thread states do not catch the node answering the query.
+// slowReadPhase is the offset within each sampling period at which sources that may block are read. The stall probes
+// wake the process at that time anyway. The offset also keeps the samples of thread states from catching the node while
+// it responds to the query.
 const slowReadPhase = Every / 2
 
-// defaultReadTimeout bounds one read of a slow source.
+// defaultReadTimeout is the default timeout for one read of a source that may block.
 const defaultReadTimeout = time.Second
 
 // A Sampler reads sources periodically. Only Clock is required.
 type Sampler struct {
 	Clock clock.Clock
-	Every time.Duration // default [Every]
+	Every time.Duration // sampling interval; the default is [Every]
 
-	// Ticks creates a ticker that fires phase after each multiple of a period. The default is a [time.Ticker], without
-	// phase.
+	// Ticks creates a ticker that fires at the offset phase after each multiple of the given period. The default is a
+	// [time.Ticker], which ignores phase.
 	Ticks func(every, phase time.Duration) (c <-chan time.Time, stop func())
 }
 
-// Run samples until ctx ends or emit fails. Calls of emit come from several goroutines but never overlap. A failed read
-// is not an error: its sample holds "failed", the number of failures so far, which shows an unresponsive node.
+// Run samples the sources until ctx ends or emit fails. Calls of emit come from several goroutines but never overlap. A
+// failed read is not an error. Its sample has the metric "failed", which counts the failures so far and so reveals an
+// unresponsive node.
 func (s *Sampler) Run(ctx context.Context, sources []Source, emit func(run.Sample) error) error {
 	interval := s.Every
 	if interval <= 0 {

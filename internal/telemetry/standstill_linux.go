@@ -16,13 +16,15 @@ import (
 
 // Parameters of stall detection.
 const (
-	stallPollInterval = 50 * time.Millisecond // much shorter stalls affect hardly any request
-	// lengthens the interval with many nodes, to use at most a few percent of a CPU
+	stallPollInterval = 50 * time.Millisecond // stalls much shorter than this affect hardly any request
+	// pollIntervalPerNode lengthens the polling interval for large clusters, so that polling uses at most a few percent
+	// of a CPU.
 	pollIntervalPerNode = time.Millisecond
-	slowCheckRounds     = 2                      // quotas and routes are checked once in this many rounds
-	listRounds          = 10                     // processes are listed once in this many rounds, or sooner if one has exited
-	maxPollLateness     = 100 * time.Millisecond // a round that is later than this is reported as a stall of the watcher
-	minThrottledTime    = 10 * time.Millisecond  // throttled time between two checks above which a node counts as throttled
+	slowCheckRounds     = 2  // quotas and routes are checked once in this many rounds
+	listRounds          = 10 // processes are listed once in this many rounds, or sooner if one has exited
+	// a polling round that is later than this is reported as a stall of the watcher itself
+	maxPollLateness  = 100 * time.Millisecond
+	minThrottledTime = 10 * time.Millisecond // throttled time between two checks above which a node counts as throttled
 )
 
 // A Stander is a node to watch for stalls.
@@ -35,21 +37,22 @@ type Stander struct {
 // A watchedNode is the state of one node that is watched for stalls.
 type watchedNode struct {
 	Stander
-	pids            []int
-	pidsStale       bool // a process in pids has exited, or pids is empty
-	down            bool // the node has no process
-	files           *proc.Reader
-	throttled       time.Duration // total throttled time at the last check
-	initialRoutes   int           // number of routes when watching began
+	pids          []int
+	pidsStale     bool // whether a process in pids has exited, or pids is empty
+	down          bool // whether the node has no process
+	files         *proc.Reader
+	throttled     time.Duration // total throttled time at the last check
+	initialRoutes int           // number of routes when watching began
+	// slowCheckResult is the latest result of checkRoutesAndQuota.
 	slowCheckResult run.Standstill
 	stallKind       run.Standstill // kind of the current stall; "" if the node is running
 	stallStart      time.Duration
 	switches        map[int]uint64 // by PID: the context switch count when the process was last seen in a tracing stop
 }
 
-// Standstills watches nodes until ctx ends and reports each interval in which one was stopped, frozen, throttled,
-// unreachable or down. Node "" means that the watcher itself stalled. It reads only the kernel's state, and does not
-// determine the cause.
+// Standstills watches nodes until ctx ends, and reports each interval in which a node was stopped, frozen, throttled,
+// unreachable or down. An empty node name means that the watcher itself stalled. It reads only the kernel's state, and
+// does not determine the cause.
 func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, report func(node string, d run.StoodData)) error {
 	all := make([]*watchedNode, len(nodes))
 	for i, n := range nodes {
@@ -100,8 +103,8 @@ func (n *watchedNode) poll(round int) run.Standstill {
 	return n.checkProcesses()
 }
 
-// recordState records that the node is in the given kind of stall from the time at on, or running if the kind is "". It
-// reports the previous stall if this ends it.
+// recordState records that the node is in the given kind of stall from the given time on, or running if the kind is "".
+// If this ends a previous stall, that stall is reported.
 func (n *watchedNode) recordState(kind run.Standstill, at time.Duration, report func(string, run.StoodData)) {
 	if kind == n.stallKind {
 		return
@@ -133,8 +136,8 @@ func (n *watchedNode) checkProcesses() run.Standstill {
 	return n.slowCheckResult
 }
 
-// heldByTracer reports whether a process is still in the same tracing stop as at an earlier poll. The tracer of
-// clock.skew causes many stops of a few microseconds, which are not stalls.
+// isHeldByTracer reports whether a process is still in the same ptrace stop as at an earlier poll. The tracer that
+// implements the clock.skew fault causes many stops of a few microseconds, which are not stalls.
 func (n *watchedNode) heldByTracer(pid int) bool {
 	st, err := proc.ReadStatus(pid)
 	before, seen := n.switches[pid]
@@ -150,7 +153,7 @@ func (n *watchedNode) checkRoutesAndQuota() run.Standstill {
 	if st, err := n.Group.ThrottlingBy(n.files); err == nil {
 		more := st - n.throttled
 		n.throttled = st
-		// throttling by the node's configured quota is normal, not a stall
+		// Throttling by the node's configured quota is normal, and does not count as a stall.
 		if more > minThrottledTime && !n.Group.AtOwnQuota() {
 			return run.NodeThrottled
 		}

@@ -43,7 +43,7 @@ func fsyncP50(ctx context.Context, dir string, d time.Duration) (time.Duration, 
 const (
 	minStallThreshold  = 20 * time.Millisecond
 	maxStallThreshold  = 200 * time.Millisecond
-	stallFactor        = 10 // applied to the 25th percentile of the latencies
+	stallFactor        = 10 // the usual latency is taken to be the 25th percentile
 	fsyncProbeInterval = 50 * time.Millisecond
 )
 
@@ -55,19 +55,19 @@ type Wait struct {
 
 // Stalls describes the stalls of a disk.
 type Stalls struct {
-	Share   float64 // share of the time stalled, 0..1
+	Share   float64 // fraction of the time in which the disk was stalled, 0..1
 	Longest time.Duration
 	Waits   []Wait // the fsyncs that stalled
 }
 
-// An fsyncTally summarizes the fsyncs after a given time. Its memory grows only with the slow ones.
+// An fsyncTally summarizes the fsyncs after a given time. Its memory grows only with the number of slow fsyncs.
 type fsyncTally struct {
 	from      time.Time
 	latencies stats.Hist
 	slow      []Wait // fsyncs that took longer than minStallThreshold
 }
 
-// add counts the part of a wait that lies after t.from.
+// add records an fsync. If the fsync began before t.start, only the time after t.start counts.
 func (t *fsyncTally) add(w Wait) {
 	if w.Began.Before(t.from) {
 		w = Wait{t.from, w.Took - t.from.Sub(w.Began)}
@@ -115,7 +115,7 @@ func startFsyncLoop(
 	if err != nil {
 		return nil, fmt.Errorf("measure fsync: %w", err)
 	}
-	// an unlinked file disappears when it is closed, so nothing is left behind
+	// An unlinked file disappears when it is closed, so nothing is left behind.
 	if err := os.Remove(f.Name()); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("measure fsync: %w", err)
@@ -127,7 +127,8 @@ func startFsyncLoop(
 		tick := beat.New(interval, 0)
 		defer tick.Stop()
 		block := make([]byte, 512)
-		_, _ = rand.Read(block) // a file system that compresses would store zeros as a hole; Read never fails
+		// Use random data, because a file system that compresses would store zeros as a hole. rand.Read never fails.
+		_, _ = rand.Read(block)
 		for at := int64(0); ; at = (at + int64(len(block))) % maxSyncFileSize {
 			ok := false
 			cost.Probes.Do(func() { ok = p.appendAndSync(f, block, at) })
@@ -144,7 +145,7 @@ func startFsyncLoop(
 	return p, nil
 }
 
-// appendAndSync writes block at the offset at and syncs the file. It reports whether both succeeded.
+// appendAndSync writes block at the given offset and syncs the file. It reports whether both succeeded.
 func (p *fsyncLoop) appendAndSync(f *os.File, block []byte, at int64) bool {
 	if at == 0 {
 		_ = f.Truncate(0) // if this fails, the probe overwrites the file instead

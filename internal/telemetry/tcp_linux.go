@@ -14,7 +14,7 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// tcpReader returns the reader of a node's TCP metrics.
+// newTCPReader returns a function that reads a node's TCP metrics.
 func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
 	t := newTCPAggregator(n.Peers)
 	own := connFilter{pids: n.Pids}
@@ -40,7 +40,7 @@ func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
 // A connFilter selects the connections that belong to a set of processes.
 type connFilter struct {
 	pids func() ([]int, error) // lists the processes; if nil, all connections are selected
-	held map[uint32]bool       // by socket inode: whether the processes held the connection at the last scan
+	held map[uint32]bool       // by socket inode: whether the processes owned the connection at the last scan
 }
 
 // filter returns the connections that the processes hold. It scans their descriptors only when it meets a new
@@ -73,7 +73,8 @@ func (o *connFilter) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
 // A tcpAggregator sums the statistics of connections into counters that keep growing when connections close.
 type tcpAggregator struct {
 	peers map[netip.Addr]string
-	// totals of each connection in the previous and the current reading, by socket cookie
+	// previous and current hold the totals of each connection in the previous and the current reading, by socket
+	// cookie.
 	last, now    map[uint64]tcpTotals
 	peer, client connGroup
 	byPeer       map[string]*connGroup // connections to each peer, by node name
@@ -87,7 +88,8 @@ type connGroup struct {
 	tcpState
 }
 
-// tcpState holds the gauges of a connGroup. An RTT of 0 is unknown.
+// tcpGauges holds the gauges of a connGroup. An RTT of 0 is unknown. lowRTT is the lowest current RTT among the
+// connections that sent data, and minRTT is the lowest minimum RTT that the kernel reports.
 type tcpState struct{ conns, maxRTT, lowRTT, minRTT, unacked, lost, notSent, sendQueue, recvQueue float64 }
 
 func newTCPAggregator(peers map[netip.Addr]string) *tcpAggregator {
