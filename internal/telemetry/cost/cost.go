@@ -1,5 +1,5 @@
-// Package cost measures how much of the supervisor's CPU time is spent on telemetry, stack sampling and fault probes.
-// The totals are process-wide, because the CPU clock is.
+// Package cost measures how much of the supervisor's CPU time is spent on observing the nodes and the host. The totals
+// are process-wide, because the CPU clock is.
 package cost
 
 import (
@@ -9,7 +9,8 @@ import (
 	"brownout/internal/sys/cputime"
 )
 
-// The CPU time spent on each kind of observation: telemetry, stack sampling and fault probes.
+// The CPU time spent on each kind of observation: sampling metrics, sampling stacks, and the probes that detect stalls
+// of nodes and of the disk.
 var (
 	Telemetry cputime.Account
 	Stacks    cputime.Account
