@@ -2,4 +2,4 @@
 
 package telemetry
 
-var oldFileCalls, oldPollCalls []int
+var legacyFileSyscalls, legacyPollSyscalls []int

@@ -12,7 +12,7 @@ const dependsOnFD = "?"
 // of this architecture are known.
 var canReadThreadSyscalls = sync.OnceValue(func() bool {
 	_, err := os.ReadFile("/proc/self/syscall")
-	return err == nil && len(calls) > 0
+	return err == nil && len(metricBySyscall) > 0
 })
 
 // indexBySyscall takes a list of system call numbers for each metric, and returns a map from each number to its metric.

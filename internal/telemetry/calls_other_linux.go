@@ -3,4 +3,4 @@
 package telemetry
 
 // metricBySyscall is empty, because the system call numbers of this architecture are not listed.
-var calls map[int]string
+var metricBySyscall map[int]string

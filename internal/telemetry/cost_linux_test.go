@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	costNodes    = 3
-	costDuration = 10 * time.Second
+	costBenchmarkNodes    = 3
+	costBenchmarkDuration = 10 * time.Second
 )
 
 // faultFreeScenario is the format string of a scenario without faults.
@@ -55,11 +55,11 @@ timeline: {warmup: 2s, baseline: %v}
 func BenchmarkWatchingARun(b *testing.B) {
 	binary, dir := brownoutBinary(b), b.TempDir()
 	scenario, out := filepath.Join(dir, "calm.yaml"), filepath.Join(dir, "run")
-	if err := os.WriteFile(scenario, fmt.Appendf(nil, faultFreeScenario, costNodes, costDuration+6*time.Second),
+	if err := os.WriteFile(scenario, fmt.Appendf(nil, faultFreeScenario, costBenchmarkNodes, costBenchmarkDuration+6*time.Second),
 		0o644); err != nil {
 		b.Fatal(err)
 	}
-	measureBPF(b)
+	enableBPFStats(b)
 	for range b.N {
 		supervisor := exec.CommandContext(b.Context(), binary, "run", scenario, "--out", out)
 		if err := supervisor.Start(); err != nil {
@@ -89,19 +89,19 @@ func BenchmarkWatchingARun(b *testing.B) {
 		if err := os.RemoveAll(out); err != nil {
 			b.Fatal(err)
 		}
-		share := 100 * float64(used) / float64(took) / costNodes
+		share := 100 * float64(used) / float64(took) / costBenchmarkNodes
 		b.ReportMetric(share, "supervisor-%/node")
 		b.ReportMetric(answering, "answers-%/node")
 		b.ReportMetric(watching, "own-watch-%/node")
-		tracing := 100 * float64(inBPF) / float64(took) / costNodes
+		tracing := 100 * float64(inBPF) / float64(took) / costBenchmarkNodes
 		b.ReportMetric(tracing, "bpf-%/node")
 		b.ReportMetric(share+answering+watching+tracing, "all-%/node")
 		b.ReportMetric(0, "ns/op")
 	}
 }
 
-// measureBPF makes the kernel time all BPF programs until the benchmark ends.
-func measureBPF(b *testing.B) {
+// enableBPFStats makes the kernel time all BPF programs until the benchmark ends.
+func enableBPFStats(b *testing.B) {
 	b.Helper()
 	kind := uint32(unix.BPF_STATS_RUN_TIME)
 	fd, _, errno := unix.Syscall(unix.SYS_BPF, unix.BPF_ENABLE_STATS, uintptr(unsafe.Pointer(&kind)), 4)
@@ -142,7 +142,7 @@ func profileLeader(b *testing.B, supervisor int, file string) {
 	client := http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", fmt.Sprintf("/proc/%d/root/run/admin.sock", node))
 	}}}
-	resp, err := client.Get(fmt.Sprintf("http://node/debug/pprof/profile?seconds=%d", int(costDuration.Seconds())))
+	resp, err := client.Get(fmt.Sprintf("http://node/debug/pprof/profile?seconds=%d", int(costBenchmarkDuration.Seconds())))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -172,7 +172,7 @@ func profiledCPUPercent(b *testing.B, dir, function string) float64 {
 			if err != nil {
 				b.Fatalf("read profile: %q", line)
 			}
-			return ms / float64(costDuration.Milliseconds()) * 100
+			return ms / float64(costBenchmarkDuration.Milliseconds()) * 100
 		}
 	}
 	return 0 // the profile has no samples in the function

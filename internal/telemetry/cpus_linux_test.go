@@ -12,7 +12,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func cpuList(t *testing.T, list string) []int {
+func parseCPUList(t *testing.T, list string) []int {
 	t.Helper()
 	if list == "" {
 		return nil
@@ -26,12 +26,12 @@ func cpuList(t *testing.T, list string) []int {
 
 // readingsOneSecondApart returns two readings of the host's CPU counters. load maps lists of CPUs to how busy they were
 // between the readings, in percent.
-func readingsOneSecondApart(t *testing.T, allowed string, load map[string]int) (first, last reading) {
+func readingsOneSecondApart(t *testing.T, allowed string, load map[string]int) (first, last hostReading) {
 	t.Helper()
-	read := func(second int) reading {
+	read := func(second int) hostReading {
 		text := "cpu  0 0 0 0 0 0 0 0 0 0\n"
 		for list, busy := range load {
-			for _, cpu := range cpuList(t, list) {
+			for _, cpu := range parseCPUList(t, list) {
 				text += fmt.Sprintf("cpu%d %d 0 0 %d 0 0 0 0 0 0\n", cpu, second*busy, second*(100-busy))
 			}
 		}
@@ -39,19 +39,19 @@ func readingsOneSecondApart(t *testing.T, allowed string, load map[string]int) (
 		if err != nil {
 			t.Fatal(err)
 		}
-		return reading{stat: stat, allowed: cpuList(t, allowed), at: time.Unix(int64(second), 0)}
+		return hostReading{stat: stat, allowedCPUs: parseCPUList(t, allowed), at: time.Unix(int64(second), 0)}
 	}
 	return read(10), read(11)
 }
 
-func sameUse(a, b *run.CPUUse) bool {
+func equalCPUUse(a, b *run.CPUUse) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
 	return math.Abs(a.Testbed-b.Testbed)+math.Abs(a.Idle-b.Idle)+math.Abs(a.Stolen-b.Stolen) < 1e-6
 }
 
-func TestCPUUseOfAllAndOfConfinedCPUs(t *testing.T) {
+func TestCPUUsageIsComputedForAllCPUsAndForPinnedOrQuotaLimitedCPUs(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
 		name            string
@@ -108,19 +108,19 @@ func TestCPUUseOfAllAndOfConfinedCPUs(t *testing.T) {
 			if tt.quota > 0 {
 				quota := cgroup.OuterQuota{Quota: cgroup.Quota{Quota: tt.quota, Period: s}}
 				first.quotas = []quotaReading{{quota: quota}}
-				last.quotas = []quotaReading{{quota: quota, summedOverCPUs: s, periods: s}}
+				last.quotas = []quotaReading{{quota: quota, throttledSumOverCPUs: s, throttledPeriodsTime: s}}
 			}
-			if got := last.useSince(first, last.allowed); !sameUse(got, &tt.all) {
+			if got := last.cpuUseSince(first, last.allowedCPUs); !equalCPUUse(got, &tt.all) {
 				t.Errorf("use of all CPUs = %+v, want %+v", got, tt.all)
 			}
-			if got := last.confinedUseSince(first, cpuList(t, tt.pinned)); !sameUse(got, tt.confined) {
+			if got := last.confinedCPUUseSince(first, parseCPUList(t, tt.pinned)); !equalCPUUse(got, tt.confined) {
 				t.Errorf("confined use = %+v, want %+v", got, tt.confined)
 			}
 		})
 	}
 }
 
-func TestNoiseCountsEveryOnlineCPU(t *testing.T) {
+func TestOtherProgramsCPUShareCountsEveryOnlineCPU(t *testing.T) {
 	first, last := readingsOneSecondApart(t, "0,2,4,6", map[string]int{"0,2": 0, "4,6": 100})
 	if got := last.noiseSince(first).ForeignCPU; got != 0.5 {
 		t.Errorf("with gaps in the numbers, other programs used %v, want 0.5", got)

@@ -11,16 +11,16 @@ import (
 
 // A jsonSampleEncoder encodes samples exactly as [json.Marshal] does, at a fraction of its cost. The zero value is
 // ready for use.
-type encoder struct {
-	names  map[[2]string][]string // sorted metric names of the previous sample, by node and source
-	values []float64
+type jsonSampleEncoder struct {
+	sortedNames map[[2]string][]string // sorted metric names of the previous sample, by node and source
+	values      []float64
 }
 
-// sorted returns the metric names of s in order, and their values. It reuses the previous sample's order if the names
+// sortedMetrics returns the metric names of s in order, and their values. It reuses the previous sample's order if the names
 // are the same, as they usually are.
-func (e *encoder) sorted(s run.Sample) ([]string, []float64) {
+func (e *jsonSampleEncoder) sortedMetrics(s run.Sample) ([]string, []float64) {
 	key := [2]string{s.Node, s.Source}
-	names := e.names[key]
+	names := e.sortedNames[key]
 	for {
 		e.values = e.values[:0]
 		for _, name := range names {
@@ -33,15 +33,15 @@ func (e *encoder) sorted(s run.Sample) ([]string, []float64) {
 		}
 		names = slices.AppendSeq(names[:0], maps.Keys(s.Values))
 		slices.Sort(names)
-		if e.names == nil {
-			e.names = map[[2]string][]string{}
+		if e.sortedNames == nil {
+			e.sortedNames = map[[2]string][]string{}
 		}
-		e.names[key] = names
+		e.sortedNames[key] = names
 	}
 }
 
-// append appends the JSON encoding of s to b. The values of s must be finite.
-func (e *encoder) append(b []byte, s run.Sample) []byte {
+// appendSample appends the JSON encoding of s to b. The values of s must be finite.
+func (e *jsonSampleEncoder) appendSample(b []byte, s run.Sample) []byte {
 	b = append(b, `{"t_ns":`...)
 	b = strconv.AppendInt(b, s.T, 10)
 	b = append(b, `,"node":`...)
@@ -52,7 +52,7 @@ func (e *encoder) append(b []byte, s run.Sample) []byte {
 		b = appendString(append(b, `,"group":`...), s.Group)
 	}
 	b = append(b, `,"values":{`...)
-	names, values := e.sorted(s)
+	names, values := e.sortedMetrics(s)
 	for i, name := range names {
 		if i > 0 {
 			b = append(b, ',')

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSamplesAreWrittenAsJSON(t *testing.T) {
-	var e encoder
+func TestSampleEncoderOutputMatchesJSONMarshal(t *testing.T) {
+	var e jsonSampleEncoder
 	for _, s := range []run.Sample{
 		{Values: map[string]float64{"b": 1, "c": 2}},
 		{Values: map[string]float64{"b": 3, "c": 4}},
@@ -30,7 +30,7 @@ func TestSamplesAreWrittenAsJSON(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := e.append(nil, s); string(got) != string(want) {
+		if got := e.appendSample(nil, s); string(got) != string(want) {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
@@ -47,10 +47,10 @@ func BenchmarkWriteSample(b *testing.B) {
 		}
 	})
 	b.Run("append", func(b *testing.B) {
-		var e encoder
+		var e jsonSampleEncoder
 		var line []byte
 		for b.Loop() {
-			line = e.append(line[:0], s)
+			line = e.appendSample(line[:0], s)
 		}
 	})
 }

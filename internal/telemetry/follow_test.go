@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestFollowDoesNotBlockOnSlowCallback(t *testing.T) {
+func TestSendingSamplesDoesNotBlockOnSlowConsumer(t *testing.T) {
 	for _, tt := range []struct {
 		name                   string
 		slow                   time.Duration // time that the callback takes for each sample

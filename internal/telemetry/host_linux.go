@@ -25,22 +25,22 @@ type Host struct {
 	// nodes.
 	TestbedCPUs []int
 
-	ownCPUTime func() time.Duration
-	quotas     []cgroup.OuterQuota
-	mu         sync.Mutex
-	first      reading
-	last       reading
+	ownCPUTime   func() time.Duration
+	quotas       []cgroup.OuterQuota
+	mu           sync.Mutex
+	firstReading hostReading
+	lastReading  hostReading
 }
 
-// A reading is a snapshot of the host's cumulative CPU counters.
-type reading struct {
-	quotas     []quotaReading
-	stat       proc.Host
-	allowed    []int // the CPUs that this process could use at its start
-	ownCPU     time.Duration
-	testbedCPU time.Duration
-	pressure   time.Duration // total time in which some task waited for a CPU (PSI)
-	at         time.Time
+// A hostReading is a snapshot of the host's cumulative CPU counters.
+type hostReading struct {
+	quotas      []quotaReading
+	stat        proc.Host
+	allowedCPUs []int // the CPUs that this process could use at its start
+	ownCPU      time.Duration
+	testbedCPU  time.Duration
+	cpuPressure time.Duration // total time in which some task waited for a CPU (PSI)
+	at          time.Time
 }
 
 // NewHost starts measuring the host. own returns the cumulative CPU time of brownout and its nodes; see [CPUTime].
@@ -50,16 +50,16 @@ func NewHost(own func() time.Duration) (*Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("watch host: %w", err)
 	}
-	h.first, h.last = r, r
+	h.firstReading, h.lastReading = r, r
 	return h, nil
 }
 
-func (h *Host) read() (reading, proc.Host, error) {
+func (h *Host) read() (hostReading, proc.Host, error) {
 	st, err := proc.ReadHost()
 	if err != nil {
-		return reading{}, st, err
+		return hostReading{}, st, err
 	}
-	r := reading{quotas: readThrottling(h.quotas), stat: st, allowed: proc.AllowedCPUs(), at: time.Now()}
+	r := hostReading{quotas: readThrottling(h.quotas), stat: st, allowedCPUs: proc.AllowedCPUs(), at: time.Now()}
 	if h.Testbed != nil {
 		r.testbedCPU = h.Testbed()
 	}
@@ -68,7 +68,7 @@ func (h *Host) read() (reading, proc.Host, error) {
 	}
 	// The read fails on a kernel without pressure stall information (PSI), and the pressure then stays 0.
 	if p, err := proc.ReadPressure("/proc/pressure/cpu"); err == nil {
-		r.pressure = p.Some.Total
+		r.cpuPressure = p.Some.Total
 	}
 	return r, st, nil
 }
@@ -81,19 +81,19 @@ func (h *Host) Source() Source {
 			return nil, err
 		}
 		h.mu.Lock()
-		h.last = r
-		since := r.noiseSince(h.first)
+		h.lastReading = r
+		since := r.noiseSince(h.firstReading)
 		h.mu.Unlock()
 		v := map[string]float64{
 			run.HostBusyTime: float64(st.CPU.Busy()), run.HostTotalTime: float64(st.CPU.Total()),
 			run.HostIOWait: float64(st.CPU.IOWait),
-			run.HostSteal:  float64(st.CPU.Steal), run.HostOwn: float64(r.ownCPU), run.CPUSome: float64(r.pressure),
+			run.HostSteal:  float64(st.CPU.Steal), run.HostOwn: float64(r.ownCPU), run.CPUSome: float64(r.cpuPressure),
 			run.HostRunning: float64(st.Running), run.HostBlocked: float64(st.Blocked),
 			run.HostCPUs:       float64(len(st.PerCPU)),
 			run.HostForeignCPU: since.ForeignCPU,
 		}
 		if h.quotas != nil {
-			_, throttled := mostThrottled(h.first.quotas, r.quotas)
+			_, throttled := mostThrottledQuota(h.firstReading.quotas, r.quotas)
 			v[run.HostThrottled] = float64(throttled)
 		}
 		if load, ok := loadAverage(); ok {
@@ -120,12 +120,12 @@ func (h *Host) Noise() (run.Noise, error) {
 	if err != nil {
 		return run.Noise{}, fmt.Errorf("watch host: %w", err)
 	}
-	return r.noiseSince(h.first), nil
+	return r.noiseSince(h.firstReading), nil
 }
 
 // noiseSince returns the CPU use of other programs, the CPU steal and the throttling between two readings. The kernel
 // counts CPU time in ticks of 10 ms, so the shares are imprecise for intervals under a second.
-func (r reading) noiseSince(first reading) run.Noise {
+func (r hostReading) noiseSince(first hostReading) run.Noise {
 	d := r.allowedCPUSince(first)
 	var n run.Noise
 	if total := d.Total(); total > 0 {
@@ -133,8 +133,8 @@ func (r reading) noiseSince(first reading) run.Noise {
 	}
 	n.StolenCPU = d.Stolen()
 	if wall := r.at.Sub(first.at); wall > 0 {
-		n.CPUPressure = min(1, float64(r.pressure-first.pressure)/float64(wall))
-		_, throttled := mostThrottled(first.quotas, r.quotas)
+		n.CPUPressure = min(1, float64(r.cpuPressure-first.cpuPressure)/float64(wall))
+		_, throttled := mostThrottledQuota(first.quotas, r.quotas)
 		n.Throttled = min(1, float64(throttled)/float64(wall))
 	}
 	return n
@@ -142,11 +142,13 @@ func (r reading) noiseSince(first reading) run.Noise {
 
 // allowedCPUSince returns the CPU times of the allowed CPUs between two readings. Under taskset or a cpuset, other idle
 // CPUs are of no use to the nodes, and busy ones do not disturb them.
-func (r reading) allowedCPUSince(first reading) proc.CPU { return r.stat.Since(first.stat, r.allowed) }
+func (r hostReading) allowedCPUSince(first hostReading) proc.CPU {
+	return r.stat.Since(first.stat, r.allowedCPUs)
+}
 
 // cpuUseSince returns how the given CPUs were used between two readings, assuming that brownout ran only on those CPUs.
 // It returns nil if the kernel counted no time.
-func (r reading) useSince(first reading, cpus []int) *run.CPUUse {
+func (r hostReading) cpuUseSince(first hostReading, cpus []int) *run.CPUUse {
 	d := r.stat.Since(first.stat, cpus)
 	if d.Total() <= 0 {
 		return nil
@@ -161,11 +163,11 @@ func (r reading) useSince(first reading, cpus []int) *run.CPUUse {
 // confinedCPUUseSince returns how the CPU capacity to which brownout was confined was used between two readings. That
 // capacity is either the CPUs to which brownout is pinned, or an outer cgroup quota that throttled it. If there are
 // several such limits, it uses the one with the least idle time. It returns nil if brownout could use all allowed CPUs.
-func (r reading) confinedUseSince(first reading, pinned []int) *run.CPUUse {
-	tightest := r.useSince(first, pinned)
+func (r hostReading) confinedCPUUseSince(first hostReading, pinned []int) *run.CPUUse {
+	tightest := r.cpuUseSince(first, pinned)
 	for i, now := range r.quotas {
 		capacity := time.Duration(now.quota.Quota.Percent() / 100 * float64(r.at.Sub(first.at)))
-		if now.periods == first.quotas[i].periods || capacity <= 0 {
+		if now.throttledPeriodsTime == first.quotas[i].throttledPeriodsTime || capacity <= 0 {
 			continue
 		}
 		use := &run.CPUUse{
@@ -183,13 +185,13 @@ func shareOf(part, whole time.Duration) float64 { return min(1, max(0, float64(p
 
 // minNoiseInterval is the shortest interval at which [Host.Parts] samples the host. The kernel counts CPU time in ticks
 // of 10 ms, so shorter intervals would be imprecise.
-const minPartInterval = 500 * time.Millisecond
+const minNoiseInterval = 500 * time.Millisecond
 
 // Parts measures the activity of other programs in consecutive short intervals until ctx ends, and returns one result
 // for each interval. total is the expected duration. The intervals grow with it, so that there are at most a few
 // hundred.
 func (h *Host) Parts(ctx context.Context, c clock.Clock, total time.Duration) (parts []run.HostPart, err error) {
-	tick := beat.New(max(minPartInterval, total/500), 0)
+	tick := beat.New(max(minNoiseInterval, total/500), 0)
 	defer tick.Stop()
 	last, _, err := h.read()
 	for err == nil {
@@ -199,13 +201,13 @@ func (h *Host) Parts(ctx context.Context, c clock.Clock, total time.Duration) (p
 			ended = true
 		case <-tick.C:
 		}
-		var now reading
+		var now hostReading
 		if now, _, err = h.read(); err != nil {
 			break
 		}
-		if now.at.Sub(last.at) >= minPartInterval/2 {
+		if now.at.Sub(last.at) >= minNoiseInterval/2 {
 			n := now.noiseSince(last)
-			quota, _ := mostThrottled(last.quotas, now.quotas)
+			quota, _ := mostThrottledQuota(last.quotas, now.quotas)
 			parts = append(parts, run.HostPart{
 				Still: run.Still{
 					Start: int64(c.Now() - time.Since(last.at)),
@@ -215,8 +217,8 @@ func (h *Host) Parts(ctx context.Context, c clock.Clock, total time.Duration) (p
 			})
 			if h.Testbed != nil {
 				part := &parts[len(parts)-1]
-				part.Use = now.useSince(last, now.allowed)
-				part.Confined = now.confinedUseSince(last, h.TestbedCPUs)
+				part.Use = now.cpuUseSince(last, now.allowedCPUs)
+				part.Confined = now.confinedCPUUseSince(last, h.TestbedCPUs)
 			}
 			last = now
 		}
@@ -255,15 +257,15 @@ func CPUTime(pids ...int) time.Duration {
 // The optional function own returns the CPU time that does not count as other programs'. Without it, only this process
 // is excluded.
 func Noise(ctx context.Context, dir string, d time.Duration, own ...func() time.Duration) (run.Noise, error) {
-	mine := func() time.Duration { return CPUTime(0) }
+	ownCPUTime := func() time.Duration { return CPUTime(0) }
 	if len(own) > 0 {
-		mine = own[0]
+		ownCPUTime = own[0]
 	}
-	h, err := NewHost(mine)
+	h, err := NewHost(ownCPUTime)
 	if err != nil {
 		return run.Noise{}, err
 	}
-	fsync, err := fsyncP50(ctx, dir, d)
+	fsync, err := measureMedianFsync(ctx, dir, d)
 	if err != nil {
 		return run.Noise{}, err
 	}

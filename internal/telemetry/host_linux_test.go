@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestFsyncTallyReportsStalledShareOfTime(t *testing.T) {
+func TestSlowFsyncsAreReportedAsFractionOfTimeStalled(t *testing.T) {
 	const ms = time.Millisecond
 	usual := slices.Repeat([]time.Duration{ms / 4}, 98)
 	for _, tt := range []struct {
@@ -39,7 +39,7 @@ func TestFsyncTallyReportsStalledShareOfTime(t *testing.T) {
 	}
 }
 
-func TestProbeStallsReturnsWhenContextEnds(t *testing.T) {
+func TestDiskStallMeasurementReturnsWhenContextEnds(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Second)
 	defer stop()
 	if got, err := StartProbe(ctx, t.TempDir()).Stalls(ctx); err != nil || got.Longest <= 0 {
@@ -50,11 +50,11 @@ func TestProbeStallsReturnsWhenContextEnds(t *testing.T) {
 	}
 }
 
-func TestFsyncTallyCountsOnlyTimeAfterItsStart(t *testing.T) {
+func TestFsyncTimeBeforeMeasurementStartIsNotCounted(t *testing.T) {
 	began := time.Now()
 	after := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
 	for from, want := range map[int]time.Duration{0: 100, 50: 100, 90: 60} {
-		all := fsyncTally{from: after(from)}
+		all := fsyncTally{start: after(from)}
 		all.add(Wait{after(50), 100 * time.Millisecond})
 		if got := all.stalls(time.Second).Longest; got != want*time.Millisecond {
 			t.Errorf("from %d ms on, the wait took %v, want %d ms", from, got, want)

@@ -24,25 +24,25 @@ type Traced struct {
 	Threads *tracepoint.Threads
 	Group   int
 
-	added map[int]bool // PIDs that are already in the group
+	addedPids map[int]bool // PIDs that are already in the group
 }
 
-// add puts the node's new processes into the group.
-func (t *Traced) add(pids []int) error {
+// addPids puts the node's new processes into the group.
+func (t *Traced) addPids(pids []int) error {
 	if t.Threads == nil {
 		return nil
 	}
 	added := make(map[int]bool, len(pids))
 	for _, pid := range pids {
 		added[pid] = true
-		if t.added[pid] {
+		if t.addedPids[pid] {
 			continue
 		}
 		if err := t.Threads.Add(t.Group, pid); err != nil {
 			return err
 		}
 	}
-	t.added = added
+	t.addedPids = added
 	return nil
 }
 

@@ -35,7 +35,7 @@ type Links struct {
 	endpoints  []Box
 	sockets    []*stamp.Socket
 	links      []link  // links from each endpoint to every other, grouped by sender
-	next       int     // index of the next link to probe
+	nextLink   int     // index of the next link to probe
 	lastProbed []*link // links probed in the latest round
 }
 
@@ -43,32 +43,32 @@ type Links struct {
 type link struct {
 	from, to      int
 	sent, arrived float64
-	names         *linkNames    // metric names for the destination
-	delay         time.Duration // one-way delay of the latest probe that arrived
-	newArrival    bool          // whether a probe has arrived since the last sample
-	probed        bool          // whether a probe was sent in the previous round
+	metricNames   *linkMetricNames // metric names for the destination
+	delay         time.Duration    // one-way delay of the latest probe that arrived
+	hasNewArrival bool             // whether a probe has arrived since the last sample
+	wasProbed     bool             // whether a probe was sent in the previous round
 }
 
-// linkNames holds the metric names for the links to one endpoint.
-type linkNames struct{ sent, arrived, delay string }
+// linkMetricNames holds the metric names for the links to one endpoint.
+type linkMetricNames struct{ sent, arrived, delay string }
 
 // OpenLinks opens a socket at each endpoint.
-func OpenLinks(boxes []Box) (l *Links, err error) {
-	l = &Links{endpoints: boxes}
-	var names []linkNames
-	for _, b := range boxes {
+func OpenLinks(endpoints []Box) (l *Links, err error) {
+	l = &Links{endpoints: endpoints}
+	var names []linkMetricNames
+	for _, b := range endpoints {
 		name := func(metric string) string { return run.MetricName(metric, b.Name) }
-		names = append(names, linkNames{name(run.LinkSent), name(run.LinkArrived), name(run.LinkTime)})
+		names = append(names, linkMetricNames{name(run.LinkSent), name(run.LinkArrived), name(run.LinkTime)})
 	}
-	for i, b := range boxes {
+	for i, b := range endpoints {
 		s, err := stamp.Open(b.NetNS, b.Addr, linkBufferSize)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("measure links of %s: %w", b.Name, err), l.Close())
 		}
 		l.sockets = append(l.sockets, s)
-		for j := range boxes {
+		for j := range endpoints {
 			if j != i {
-				l.links = append(l.links, link{from: i, to: j, names: &names[j]})
+				l.links = append(l.links, link{from: i, to: j, metricNames: &names[j]})
 			}
 		}
 	}
@@ -105,10 +105,10 @@ func (l *Links) Sources() []Source {
 // exchangeProbes receives the probes that have arrived, and sends the next round of probes.
 func (l *Links) exchangeProbes() {
 	for i := range l.links {
-		l.links[i].newArrival, l.links[i].probed = false, len(l.links) <= maxProbesPerRound
+		l.links[i].hasNewArrival, l.links[i].wasProbed = false, len(l.links) <= maxProbesPerRound
 	}
 	for _, k := range l.lastProbed {
-		k.probed = true
+		k.wasProbed = true
 	}
 	l.lastProbed = l.lastProbed[:0]
 	for to, s := range l.sockets {
@@ -116,8 +116,8 @@ func (l *Links) exchangeProbes() {
 	}
 	b := make([]byte, linkProbeSize)
 	for range min(len(l.links), maxProbesPerRound) {
-		k := &l.links[l.next]
-		l.next = (l.next + 1) % len(l.links)
+		k := &l.links[l.nextLink]
+		l.nextLink = (l.nextLink + 1) % len(l.links)
 		k.sent++
 		l.lastProbed = append(l.lastProbed, k)
 		binary.BigEndian.PutUint32(b, linkMagic)
@@ -145,7 +145,7 @@ func (l *Links) recordArrival(to int, b []byte, at time.Duration) {
 	k := &l.links[n]
 	k.arrived++
 	k.delay = max(0, at-time.Duration(binary.BigEndian.Uint64(b[12:])))
-	k.newArrival = true
+	k.hasNewArrival = true
 }
 
 // metrics returns the metrics of an endpoint's links on which a probe was just sent or received, or nil if there are
@@ -153,16 +153,16 @@ func (l *Links) recordArrival(to int, b []byte, at time.Duration) {
 func (l *Links) metrics(from int) (v map[string]float64) {
 	others := len(l.endpoints) - 1
 	for _, k := range l.links[from*others : (from+1)*others] {
-		if !k.newArrival && !k.probed {
+		if !k.hasNewArrival && !k.wasProbed {
 			continue
 		}
 		if v == nil {
 			v = make(map[string]float64, 3*others)
 		}
-		v[k.names.sent] = k.sent
-		v[k.names.arrived] = k.arrived
-		if k.newArrival {
-			v[k.names.delay] = float64(k.delay)
+		v[k.metricNames.sent] = k.sent
+		v[k.metricNames.arrived] = k.arrived
+		if k.hasNewArrival {
+			v[k.metricNames.delay] = float64(k.delay)
 		}
 	}
 	return v

@@ -21,16 +21,16 @@ func loopbackEndpoints(t *testing.T, names ...string) []Box {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ns.Close() })
-	var boxes []Box
+	var endpoints []Box
 	for i, name := range names {
-		boxes = append(boxes, Box{name, ns, netip.AddrFrom4([4]byte{127, 0, 0, byte(i + 1)})})
+		endpoints = append(endpoints, Box{name, ns, netip.AddrFrom4([4]byte{127, 0, 0, byte(i + 1)})})
 	}
-	return boxes
+	return endpoints
 }
 
-func openLinks(t *testing.T, boxes []Box) *Links {
+func openLinks(t *testing.T, endpoints []Box) *Links {
 	t.Helper()
-	l, err := OpenLinks(boxes)
+	l, err := OpenLinks(endpoints)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func openLinks(t *testing.T, boxes []Box) *Links {
 	return l
 }
 
-func TestLinksProbesEveryPairOfEndpoints(t *testing.T) {
+func TestLinkDelayIsMeasuredBetweenEveryPairOfEndpoints(t *testing.T) {
 	l := openLinks(t, loopbackEndpoints(t, "n1", "client", "cache"))
 	l.exchangeProbes() // on loopback, probes are delivered before the send returns
 	l.exchangeProbes()
@@ -65,7 +65,7 @@ func TestLinksProbesEveryPairOfEndpoints(t *testing.T) {
 	runtest.Names(t, run.LinkSource, all)
 }
 
-func TestLinkReportsNoDelayAfterLostProbe(t *testing.T) {
+func TestLinkDelayMetricIsOmittedAfterLostProbePacket(t *testing.T) {
 	l := openLinks(t, loopbackEndpoints(t, "n1", "n2"))
 	l.exchangeProbes()
 	l.sockets[1].Receive(func([]byte, time.Duration) {}) // discard the probe, as if it were lost
@@ -76,7 +76,7 @@ func TestLinkReportsNoDelayAfterLostProbe(t *testing.T) {
 	}
 }
 
-func TestLinksBeyondProbeLimitAreProbedInRotation(t *testing.T) {
+func TestLinksOfLargeClusterAreProbedInRotation(t *testing.T) {
 	names := make([]string, 26)
 	for i := range names {
 		names[i] = "n" + string(rune('1'+i%9))
@@ -93,7 +93,7 @@ func TestLinksBeyondProbeLimitAreProbedInRotation(t *testing.T) {
 	}
 }
 
-func TestProbeLimitAlsoBoundsSampleSize(t *testing.T) {
+func TestLinkMetricsPerRoundAreBoundedInLargeCluster(t *testing.T) {
 	names := make([]string, 26)
 	for i := range names {
 		names[i] = "n" + strconv.Itoa(i+1)

@@ -25,7 +25,7 @@ type Log struct {
 	size          int64  // bytes of complete lines in the file
 	lastFlush     time.Time
 	diskFull      bool
-	sampleEncoder encoder
+	sampleEncoder jsonSampleEncoder
 }
 
 const (
@@ -46,7 +46,7 @@ func Create(path string) (*Log, error) {
 func (l *Log) Write(s run.Sample) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.buf = append(l.sampleEncoder.append(l.buf, s), '\n')
+	l.buf = append(l.sampleEncoder.appendSample(l.buf, s), '\n')
 	return l.flushIfDue()
 }
 

@@ -41,8 +41,10 @@ type Node struct {
 // and device holds the fsync latency that the node saw.
 type DiskNumbers func(ctx context.Context) (disk func() map[string]float64, device map[string]float64, err error)
 
-// skipTicks returns the [Source.Skip] that samples a source at the given interval.
-func (n Node) skipTicks(every time.Duration) int { return max(int(every/cmp.Or(n.Tick, Every))-1, 0) }
+// ticksToSkip returns the [Source.Skip] that samples a source at the given interval.
+func (n Node) ticksToSkip(interval time.Duration) int {
+	return max(int(interval/cmp.Or(n.Tick, Every))-1, 0)
+}
 
 // clusterSizeFactor returns 1 for up to nine nodes, 2 for up to 18, and so on. It scales the sampling intervals.
 func (n Node) clusterSizeFactor() int {
@@ -64,7 +66,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 		sources = append(sources, Source{Node: n.Name, Name: name, Slow: slow, Skip: skip, Read: read})
 	}
 	frozen := false
-	counters := n.skipTicks(countersInterval * time.Duration(min(n.clusterSizeFactor(), 2)))
+	counters := n.ticksToSkip(countersInterval * time.Duration(min(n.clusterSizeFactor(), 2)))
 	if n.Group != nil {
 		add(run.CgroupSource, false, counters, func(context.Context) (map[string]float64, error) {
 			st, err := n.Group.StatBy(files)
@@ -97,8 +99,8 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 		}
 		closeFiles = func() error { files.Close(); return s.Close() }
 		// A full mesh has more connections for each node, so the interval grows with the cluster.
-		skip := n.skipTicks(tcpInterval * time.Duration(n.clusterSizeFactor()))
-		add(run.TCPSource, false, skip, tcpReader(n, s))
+		skip := n.ticksToSkip(tcpInterval * time.Duration(n.clusterSizeFactor()))
+		add(run.TCPSource, false, skip, newTCPReader(n, s))
 	}
 	var fsyncs fsyncHistogram // updated from slowfs, or from the target's own metrics if there is no slowfs
 	if n.Admin != nil {

@@ -90,7 +90,7 @@ func TestTCPMetricsCountOnlyTheNodesSockets(t *testing.T) {
 	defer watch.Close()
 	for pid, want := range map[int]float64{os.Getpid(): 2, math.MaxInt32: 0} {
 		n.Pids = func() ([]int, error) { return []int{pid}, nil }
-		v, err := tcpReader(n, watch)(t.Context())
+		v, err := newTCPReader(n, watch)(t.Context())
 		if _, ok := v[run.TCPInterfaceSent]; err != nil || !ok || v["peer_conns"] != want {
 			t.Errorf("process %d: %v, %v; want %v connections", pid, v, err, want)
 		}
@@ -118,7 +118,7 @@ func TestSourcesEmitTheDocumentedMetricNames(t *testing.T) {
 	}
 	h.Probe = StartProbe(t.Context(), t.TempDir())
 	h.quotas = make([]cgroup.OuterQuota, 1) // few hosts have an outer quota, so fake one
-	h.first.quotas = readThrottling(h.quotas)
+	h.firstReading.quotas = readThrottling(h.quotas)
 	v := map[string]float64{}
 	for v[run.HostTimerLate] == 0 { // wait until the probe's timer has fired
 		time.Sleep(2 * timerInterval)
@@ -226,7 +226,7 @@ func TestNodeSourcesEmitMetricsForARealProcess(t *testing.T) {
 	}
 }
 
-func TestNoiseExcludesOwnCPUTime(t *testing.T) {
+func TestHostNoiseMeasurementExcludesOwnCPUTime(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	dir := t.TempDir()
@@ -295,7 +295,7 @@ func BenchmarkSampling(b *testing.B) {
 	b.ReportMetric(float64(cpu)/float64(n)/float64(Every)*100, "%-of-core")
 }
 
-func TestFsyncBucketsCountSinceThePreviousSample(t *testing.T) {
+func TestFsyncHistogramReportsCountsSincePreviousSample(t *testing.T) {
 	fast, slow := run.FsyncBucketName(0, 1000), run.FsyncBucketName(1000, 2000)
 	var h fsyncHistogram
 	for i, tt := range []struct{ total, want map[string]float64 }{

@@ -43,7 +43,7 @@ func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 		return Now{}, err
 	}
 	stalls := pressureTotals()
-	fsync, err := fsyncP50(ctx, dir, d)
+	fsync, err := measureMedianFsync(ctx, dir, d)
 	if err != nil {
 		return Now{}, err
 	}

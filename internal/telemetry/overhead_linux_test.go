@@ -45,7 +45,7 @@ workload: {load: {rate: 10/s, clients: 4}}
 timeline: {warmup: 0s, baseline: 6s}`, nodes))
 			seconds := time.Duration(r.overhead.For).Seconds()
 			all := [3]float64{
-				r.start.Seconds(), time.Duration(r.overhead.Testbed).Seconds() / seconds, r.telemetry / 1e3 / seconds,
+				r.startupTime.Seconds(), time.Duration(r.overhead.Testbed).Seconds() / seconds, r.telemetryBytes / 1e3 / seconds,
 			}
 			for k, unit := range []string{"start-s", "cpus", "kB/s"} {
 				b.ReportMetric(all[k], fmt.Sprintf("%dnodes-%s", nodes, unit))
@@ -75,9 +75,9 @@ func brownoutBinary(b *testing.B) string {
 }
 
 type measuredRun struct {
-	overhead  run.Overhead
-	start     time.Duration
-	telemetry float64 // size of the telemetry file in bytes
+	overhead       run.Overhead
+	startupTime    time.Duration
+	telemetryBytes float64 // size of the telemetry file in bytes
 }
 
 func runScenario(b *testing.B, binary, scenario string) (r measuredRun) {
@@ -96,8 +96,8 @@ func runScenario(b *testing.B, binary, scenario string) (r measuredRun) {
 	if json.Unmarshal(stored, &result) != nil || result.Overhead == nil || up == nil || err != nil {
 		b.Fatalf("the run recorded no overhead:\n%s", text)
 	}
-	r.overhead, r.telemetry = *result.Overhead, float64(info.Size())
-	if r.start, err = time.ParseDuration(string(up[1])); err != nil {
+	r.overhead, r.telemetryBytes = *result.Overhead, float64(info.Size())
+	if r.startupTime, err = time.ParseDuration(string(up[1])); err != nil {
 		b.Fatal(err)
 	}
 	return r

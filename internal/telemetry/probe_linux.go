@@ -15,8 +15,8 @@ const timerInterval = stallPollInterval
 // A Probe detects host stalls that also affect the nodes. It measures how late a timer fires, and 20 times a second it
 // syncs a small file on the same device and journal as the nodes' data.
 type Probe struct {
-	syncs *fsyncLoop
-	err   error // the reason why the fsync probe could not start; if it is set, fsyncLoop is nil
+	fsyncLoop *fsyncLoop
+	startErr  error // the reason why the fsync probe could not start; if it is set, fsyncLoop is nil
 
 	timer *beat.Ticker
 }
@@ -25,18 +25,18 @@ type Probe struct {
 func StartProbe(ctx context.Context, dir string) *Probe {
 	p := &Probe{timer: beat.New(timerInterval, 0)}
 	context.AfterFunc(ctx, p.timer.Stop)
-	p.syncs, p.err = startFsyncLoop(ctx, dir, fsyncProbeInterval)
+	p.fsyncLoop, p.startErr = startFsyncLoop(ctx, dir, fsyncProbeInterval)
 	return p
 }
 
 // Stalls waits until ctx ends and returns the disk stalls and the longest fsync in that time. A pending fsync counts
 // with its duration so far.
 func (p *Probe) Stalls(ctx context.Context) (Stalls, error) {
-	if p.err != nil {
-		return Stalls{}, p.err
+	if p.startErr != nil {
+		return Stalls{}, p.startErr
 	}
-	s := p.syncs
-	t := &fsyncTally{from: time.Now()}
+	s := p.fsyncLoop
+	t := &fsyncTally{start: time.Now()}
 	s.mu.Lock()
 	s.tallies = append(s.tallies, t)
 	s.mu.Unlock()
@@ -47,10 +47,10 @@ func (p *Probe) Stalls(ctx context.Context) (Stalls, error) {
 	if s.err != nil {
 		return Stalls{}, s.err
 	}
-	if !s.began.IsZero() {
-		t.add(Wait{s.began, time.Since(s.began)})
+	if !s.pendingSince.IsZero() {
+		t.add(Wait{s.pendingSince, time.Since(s.pendingSince)})
 	}
-	return t.stalls(time.Since(t.from)), nil
+	return t.stalls(time.Since(t.start)), nil
 }
 
 // addMetrics adds to v the longest fsync and the longest timer delay since the previous call.
@@ -58,16 +58,16 @@ func (p *Probe) addMetrics(v map[string]float64) {
 	if late, ok := p.timer.Late(); ok {
 		v[run.HostTimerLate] = float64(late)
 	}
-	if p.err != nil {
+	if p.startErr != nil {
 		return
 	}
-	s := p.syncs
+	s := p.fsyncLoop
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	longest := s.longest
-	s.longest = 0
-	if !s.began.IsZero() {
-		longest = max(longest, time.Since(s.began))
+	longest := s.longestFsync
+	s.longestFsync = 0
+	if !s.pendingSince.IsZero() {
+		longest = max(longest, time.Since(s.pendingSince))
 	}
 	if longest > 0 {
 		v[run.HostFsync] = float64(longest)

@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	maxThreadsPerRound = 64 // a node with more threads has them polled in rotation
-	processListTicks   = 5  // ticks between listings of the processes; a listing costs as much as polling them
-	idleAfterPolls     = 10 // a thread is idle after this many polls without CPU time
-	idlePollTicks      = 4  // ticks between polls of an idle thread
+	maxThreadsPerRound       = 64 // a node with more threads has them polled in rotation
+	processListIntervalTicks = 5  // ticks between listings of the processes; a listing costs as much as polling them
+	idleAfterPolls           = 10 // a thread is idle after this many polls without CPU time
+	idlePollIntervalTicks    = 4  // ticks between polls of an idle thread
 	// a thread is long idle after this many polls without CPU time, which is three seconds and longer than the period
 	// of a background fsync
-	longIdleAfterPolls = 15
-	longIdlePollTicks  = 10
+	longIdleAfterPolls        = 15
+	longIdlePollIntervalTicks = 10
 )
 
 // A processPoller reads the counters and thread states of a node's processes, in one pass for all sources.
 type processPoller struct {
 	listPids func() ([]int, error)
-	frozen   func() bool // reports whether the processes are frozen; nil if that is unknown
+	isFrozen func() bool // reports whether the processes are frozen; nil if that is unknown
 
 	traced Traced
 
@@ -48,26 +48,26 @@ type processPoller struct {
 	files         *proc.Reader
 
 	io, sched, stateCounts, kernel map[string]float64 // metrics of the last round, one map for each source
-	total                          proc.SchedStat     // sum over all threads so far, including those that have exited
-	busiest                        proc.SchedStat     // sum over all rounds of each round's busiest thread
+	totalSched                     proc.SchedStat     // sum over all threads so far, including those that have exited
+	busiestThreadSched             proc.SchedStat     // sum over all rounds of each round's busiest thread
 	gcTime                         time.Duration      // total CPU time of garbage collector threads
-	hasGC                          bool
+	sawGCThread                    bool
 }
 
 // A thread holds the polling state of one live thread.
 type thread struct {
-	pid, tid           int
-	procDir            string // the thread's directory in /proc, with a trailing slash
-	schedstat, syscall string // paths of two files in procDir
-	last               proc.SchedStat
-	states             []string // thread-state metrics that the thread counted toward at the last poll
-	idlePolls          int      // consecutive polls in which the thread had used no CPU time
-	lastPollRound      int      // round of the last poll; 0 before the first
-	name               []byte   // the thread's name from /proc; nil until it is read
+	pid, tid                   int
+	procDir                    string // the thread's directory in /proc, with a trailing slash
+	schedstatPath, syscallPath string // paths of two files in procDir
+	lastSched                  proc.SchedStat
+	states                     []string // thread-state metrics that the thread counted toward at the last poll
+	idlePolls                  int      // consecutive polls in which the thread had used no CPU time
+	lastPollRound              int      // round of the last poll; 0 before the first
+	name                       []byte   // the thread's name from /proc; nil until it is read
 }
 
 func newProcessPoller(files *proc.Reader, list func() ([]int, error), frozen func() bool) *processPoller {
-	return &processPoller{listPids: list, frozen: frozen, files: files, roundTicks: 1}
+	return &processPoller{listPids: list, isFrozen: frozen, files: files, roundTicks: 1}
 }
 
 // source returns a Source that emits the metrics of several sources from one poll.
@@ -86,8 +86,10 @@ func (p *processPoller) source(node string) Source {
 	return s
 }
 
-// toRounds converts a number of sampler ticks to polling rounds, rounding up.
-func (p *processPoller) toRounds(ticks int) int { return (ticks + p.roundTicks - 1) / p.roundTicks }
+// ticksToRounds converts a number of sampler ticks to polling rounds, rounding up.
+func (p *processPoller) ticksToRounds(ticks int) int {
+	return (ticks + p.roundTicks - 1) / p.roundTicks
+}
 
 // poll performs one round. It always reads thread states, and reads the counters when they are due.
 func (p *processPoller) poll() error {
@@ -110,10 +112,10 @@ func (p *processPoller) readCounters() (err error) {
 		if p.pids, err = p.listPids(); err != nil {
 			return err
 		}
-		if err := p.traced.add(p.pids); err != nil {
+		if err := p.traced.addPids(p.pids); err != nil {
 			return err
 		}
-		p.nextListRound = p.round + p.toRounds(processListTicks)
+		p.nextListRound = p.round + p.ticksToRounds(processListIntervalTicks)
 	}
 	p.kernel = p.traced.metrics()
 	var sum proc.IO
@@ -160,14 +162,14 @@ func (p *processPoller) readCounters() (err error) {
 			return err
 		}
 	}
-	p.allStopped = alive > 0 && (stopped == alive || (p.frozen != nil && p.frozen()))
+	p.allStopped = alive > 0 && (stopped == alive || (p.isFrozen != nil && p.isFrozen()))
 	p.pollThreads(p.allStopped)
 	p.sched = map[string]float64{
-		run.SchedRun: float64(p.total.Run), run.SchedWait: float64(p.total.Wait),
-		run.SchedSlices: float64(p.total.Slices), run.SchedStopped: float64(stopped),
-		run.SchedBusiestRun: float64(p.busiest.Run), run.SchedBusiestWait: float64(p.busiest.Wait),
+		run.SchedRun: float64(p.totalSched.Run), run.SchedWait: float64(p.totalSched.Wait),
+		run.SchedSlices: float64(p.totalSched.Slices), run.SchedStopped: float64(stopped),
+		run.SchedBusiestRun: float64(p.busiestThreadSched.Run), run.SchedBusiestWait: float64(p.busiestThreadSched.Wait),
 	}
-	if p.hasGC {
+	if p.sawGCThread {
 		p.sched[run.SchedGC] = float64(p.gcTime)
 	}
 	var cpus unix.CPUSet
@@ -194,7 +196,7 @@ func (p *processPoller) listThreads() error {
 			t := known[tid]
 			if t == nil || t.pid != pid {
 				at := "/proc/" + strconv.Itoa(pid) + "/task/" + strconv.Itoa(tid) + "/"
-				t = &thread{pid: pid, tid: tid, procDir: at, schedstat: at + "schedstat", syscall: at + "syscall"}
+				t = &thread{pid: pid, tid: tid, procDir: at, schedstatPath: at + "schedstat", syscallPath: at + "syscall"}
 			}
 			p.threads = append(p.threads, t)
 		}
@@ -222,20 +224,20 @@ func (p *processPoller) pollThreads(stopped bool) {
 	for range toPoll {
 		p.cursor = (p.cursor + 1) % len(p.threads)
 		t := p.threads[p.cursor]
-		if !stopped && (p.round+t.tid)%p.toRounds(t.pollTicks()) != 0 {
+		if !stopped && (p.round+t.tid)%p.ticksToRounds(t.pollIntervalTicks()) != 0 {
 			p.countStates(t)
 			continue
 		}
-		s, err := proc.ParseSchedStat(p.read(t.schedstat))
+		s, err := proc.ParseSchedStat(p.readProcFile(t.schedstatPath))
 		if err != nil {
 			ended++
 			continue
 		}
 		// Clamp at 0, because the counters restart if a new thread reuses the thread ID.
-		ran := max(0, s.Run-t.last.Run)
-		waited := max(0, s.Wait-t.last.Wait)
-		p.total.Run += ran
-		p.total.Wait += waited
+		ran := max(0, s.Run-t.lastSched.Run)
+		waited := max(0, s.Wait-t.lastSched.Wait)
+		p.totalSched.Run += ran
+		p.totalSched.Wait += waited
 		rounds := time.Duration(p.round - t.lastPollRound)
 		if t.lastPollRound > 0 && (ran+waited)/rounds > busiest.Run+busiest.Wait {
 			busiest.Run = ran / rounds
@@ -243,32 +245,32 @@ func (p *processPoller) pollThreads(stopped bool) {
 		}
 		if ran > 0 && p.isGCThread(t) {
 			p.gcTime += ran
-			p.hasGC = true
+			p.sawGCThread = true
 		}
 		t.lastPollRound = p.round
-		if s.Slices > t.last.Slices {
-			p.total.Slices += s.Slices - t.last.Slices
+		if s.Slices > t.lastSched.Slices {
+			p.totalSched.Slices += s.Slices - t.lastSched.Slices
 		}
 		// A thread that has not run since the last poll is still in the same wait. Some kernels do not count time
 		// slices and report 0.
-		same := s == t.last && s.Slices > 0 && len(t.states) > 0 && t.states[0] != run.ThreadsRunning
+		same := s == t.lastSched && s.Slices > 0 && len(t.states) > 0 && t.states[0] != run.ThreadsRunning
 		t.idlePolls++
 		if !same {
 			t.idlePolls = 0
 		}
-		t.last = s
+		t.lastSched = s
 		if stopped {
 			p.stateCounts[run.ThreadsStopped]++
 			continue
 		}
 		if !same {
 			t.states = t.states[:0]
-			p.classify(t)
+			p.classifyThread(t)
 		}
 		p.countStates(t)
 	}
-	p.busiest.Run += busiest.Run
-	p.busiest.Wait += busiest.Wait
+	p.busiestThreadSched.Run += busiest.Run
+	p.busiestThreadSched.Wait += busiest.Wait
 	p.threadExited = ended > 0
 	if seen := toPoll - ended; seen > 0 && seen < len(p.threads) {
 		for name := range p.stateCounts {
@@ -278,8 +280,8 @@ func (p *processPoller) pollThreads(stopped bool) {
 	p.stateCounts[run.Threads] = float64(len(p.threads))
 }
 
-// gcThreads are the prefixes of the names of HotSpot's GC threads.
-var gcThreads = []string{
+// gcThreadPrefixes are the prefixes of the names of HotSpot's GC threads.
+var gcThreadPrefixes = []string{
 	"GC Thread", "G1 ", "ZWorker", "ZDriver", "Shenandoah", "ParGC Thread", "CMS ", "GC task thread",
 }
 
@@ -288,17 +290,17 @@ func (p *processPoller) isGCThread(t *thread) bool {
 	if t.name == nil {
 		t.name, _ = proc.ReadFile(t.procDir + "comm")
 	}
-	return slices.ContainsFunc(gcThreads, func(prefix string) bool { return bytes.HasPrefix(t.name, []byte(prefix)) })
+	return slices.ContainsFunc(gcThreadPrefixes, func(prefix string) bool { return bytes.HasPrefix(t.name, []byte(prefix)) })
 }
 
-// pollTicks returns the number of ticks between polls of the thread. Idle threads are polled less often, because
+// pollIntervalTicks returns the number of ticks between polls of the thread. Idle threads are polled less often, because
 // programs keep threads that they seldom need.
-func (t *thread) pollTicks() int {
+func (t *thread) pollIntervalTicks() int {
 	switch {
 	case t.idlePolls >= longIdleAfterPolls:
-		return longIdlePollTicks
+		return longIdlePollIntervalTicks
 	case t.idlePolls >= idleAfterPolls:
-		return idlePollTicks
+		return idlePollIntervalTicks
 	}
 	return 1
 }
@@ -311,12 +313,12 @@ func (p *processPoller) countStates(t *thread) {
 }
 
 // classifyThread determines what a thread is doing or waiting for, and appends the matching metric names to t.states.
-func (p *processPoller) classify(t *thread) {
+func (p *processPoller) classifyThread(t *thread) {
 	if !canReadThreadSyscalls() {
 		p.readState(t)
 		return
 	}
-	text := p.read(t.syscall)
+	text := p.readProcFile(t.syscallPath)
 	if bytes.HasPrefix(text, []byte("running")) {
 		t.states = append(t.states, run.ThreadsRunning)
 		return
@@ -337,7 +339,7 @@ func (p *processPoller) classify(t *thread) {
 		}
 		return
 	}
-	metric := calls[nr]
+	metric := metricBySyscall[nr]
 	if metric == dependsOnFD {
 		first, _, _ := bytes.Cut(rest, []byte(" "))
 		metric = p.metricForFD(t, string(first))
@@ -354,7 +356,7 @@ func (p *processPoller) classify(t *thread) {
 // readState returns a thread's state letter from /proc, and whether the thread is an io_uring worker in uninterruptible
 // sleep. It also appends to t.states the metric that the letter implies.
 func (p *processPoller) readState(t *thread) (state byte, worker bool) {
-	b := p.read(t.procDir + "stat")
+	b := p.readProcFile(t.procDir + "stat")
 	name := bytes.IndexByte(b, '(')
 	end := bytes.LastIndexByte(b, ')')
 	if name < 0 || len(b) < end+3 {
@@ -393,9 +395,9 @@ func (p *processPoller) metricForFD(t *thread, descriptor string) string {
 	return ""
 }
 
-// read returns the contents of a small file in /proc, or nothing if the read fails. The result is valid until the next
+// readProcFile returns the contents of a small file in /proc, or nothing if the read fails. The result is valid until the next
 // read.
-func (p *processPoller) read(path string) []byte {
+func (p *processPoller) readProcFile(path string) []byte {
 	b, _ := p.files.Read(path)
 	return b
 }

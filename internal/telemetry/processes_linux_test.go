@@ -66,7 +66,7 @@ func TestThreadsAreClassifiedByBlockingSyscall(t *testing.T) {
 		p.stateCounts = map[string]float64{}
 		for _, th := range p.threads {
 			if th.tid == id {
-				p.classify(th)
+				p.classifyThread(th)
 				for _, what := range th.states {
 					p.stateCounts[what]++
 				}
@@ -115,7 +115,7 @@ func TestThreadsOfFrozenOrStoppedProcessCountAsStopped(t *testing.T) {
 }
 
 // Threads use CPU time, are polled, and exit. The total run time must never decrease.
-func TestRunTimeDoesNotDecreaseWhenThreadsExit(t *testing.T) {
+func TestTotalCPUTimeDoesNotDecreaseWhenThreadsExit(t *testing.T) {
 	p := newProcessPoller(nil, selfPids, nil)
 	var last float64
 	poll := func() {
@@ -172,14 +172,14 @@ func TestThreadsPolledPerRoundAreBounded(t *testing.T) {
 	}
 	seen := 0
 	for _, th := range p.threads {
-		if th.last.Slices > 0 {
+		if th.lastSched.Slices > 0 {
 			seen++
 		}
 	}
 	n := len(p.threads)
 	// number of the Go runtime's other threads; on a busy host, the newest may not have had a time slice yet
-	ofRuntime := n - len(waiting)
-	if ofRuntime < 0 || seen > maxThreadsPerRound || seen < maxThreadsPerRound-ofRuntime ||
+	runtimeThreads := n - len(waiting)
+	if runtimeThreads < 0 || seen > maxThreadsPerRound || seen < maxThreadsPerRound-runtimeThreads ||
 		(canReadThreadSyscalls() && p.stateCounts[run.ThreadsInFutex] < float64(len(waiting))*0.8) {
 		t.Errorf("of %d threads %d were looked at, want %d; they are %v", n, seen, maxThreadsPerRound, p.stateCounts)
 	}

@@ -9,8 +9,8 @@ import (
 // A quotaReading holds the throttling counters of a CPU quota on brownout's own cgroup or an ancestor. The counters of
 // the nodes' cgroups do not include this throttling.
 type quotaReading struct {
-	quota                   cgroup.OuterQuota
-	summedOverCPUs, periods time.Duration
+	quota                                      cgroup.OuterQuota
+	throttledSumOverCPUs, throttledPeriodsTime time.Duration
 }
 
 func readThrottling(quotas []cgroup.OuterQuota) (out []quotaReading) {
@@ -21,10 +21,10 @@ func readThrottling(quotas []cgroup.OuterQuota) (out []quotaReading) {
 	return out
 }
 
-// mostThrottled returns the quota that throttled longest between two readings of the same quotas, and for how long.
-func mostThrottled(before, now []quotaReading) (quota string, longest time.Duration) {
+// mostThrottledQuota returns the quota that throttled longest between two readings of the same quotas, and for how long.
+func mostThrottledQuota(before, now []quotaReading) (quota string, longest time.Duration) {
 	for i, t := range now {
-		if d := min(t.summedOverCPUs-before[i].summedOverCPUs, t.periods-before[i].periods); d > longest {
+		if d := min(t.throttledSumOverCPUs-before[i].throttledSumOverCPUs, t.throttledPeriodsTime-before[i].throttledPeriodsTime); d > longest {
 			quota = t.quota.String()
 			longest = d
 		}

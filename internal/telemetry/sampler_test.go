@@ -38,7 +38,7 @@ func collectSamples(t *testing.T, d time.Duration, sources ...Source) map[string
 	return got
 }
 
-func TestFrozenNodeDoesNotDelayOtherSources(t *testing.T) {
+func TestFrozenNodeDoesNotDelaySamplingOfOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		frozen := func(ctx context.Context) (map[string]float64, error) {
 			<-ctx.Done()
@@ -76,7 +76,7 @@ func TestSamplerDropsNaNAndInfinity(t *testing.T) {
 	})
 }
 
-func TestOneReadEmitsSamplesForSeveralSources(t *testing.T) {
+func TestOneReadEmitsSamplesForSeveralMetricSources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0.0
 		got := collectSamples(t, 150*time.Millisecond,

@@ -19,9 +19,9 @@ const (
 	stallPollInterval = 50 * time.Millisecond // stalls much shorter than this affect hardly any request
 	// pollIntervalPerNode lengthens the polling interval for large clusters, so that polling uses at most a few percent
 	// of a CPU.
-	pollIntervalPerNode = time.Millisecond
-	slowCheckRounds     = 2  // quotas and routes are checked once in this many rounds
-	listRounds          = 10 // processes are listed once in this many rounds, or sooner if one has exited
+	pollIntervalPerNode     = time.Millisecond
+	slowCheckIntervalRounds = 2  // quotas and routes are checked once in this many rounds
+	listIntervalRounds      = 10 // processes are listed once in this many rounds, or sooner if one has exited
 	// a polling round that is later than this is reported as a stall of the watcher itself
 	maxPollLateness  = 100 * time.Millisecond
 	minThrottledTime = 10 * time.Millisecond // throttled time between two checks above which a node counts as throttled
@@ -39,15 +39,15 @@ type watchedNode struct {
 	Stander
 	pids          []int
 	pidsStale     bool // whether a process in pids has exited, or pids is empty
-	down          bool // whether the node has no process
+	isDown        bool // whether the node has no process
 	files         *proc.Reader
-	throttled     time.Duration // total throttled time at the last check
+	throttledTime time.Duration // total throttled time at the last check
 	initialRoutes int           // number of routes when watching began
 	// slowCheckResult is the latest result of checkRoutesAndQuota.
 	slowCheckResult run.Standstill
 	stallKind       run.Standstill // kind of the current stall; "" if the node is running
 	stallStart      time.Duration
-	switches        map[int]uint64 // by PID: the context switch count when the process was last seen in a tracing stop
+	contextSwitches map[int]uint64 // by PID: the context switch count when the process was last seen in a tracing stop
 }
 
 // Standstills watches nodes until ctx ends, and reports each interval in which a node was stopped, frozen, throttled,
@@ -56,10 +56,10 @@ type watchedNode struct {
 func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, report func(node string, d run.StoodData)) error {
 	all := make([]*watchedNode, len(nodes))
 	for i, n := range nodes {
-		all[i] = &watchedNode{Stander: n, files: proc.NewReader(), pidsStale: true, switches: map[int]uint64{}}
+		all[i] = &watchedNode{Stander: n, files: proc.NewReader(), pidsStale: true, contextSwitches: map[int]uint64{}}
 		defer all[i].files.Close()
 		all[i].initialRoutes = all[i].countRoutes()
-		all[i].throttled, _ = n.Group.Throttling() // on a host without CPU quotas, the time stays 0
+		all[i].throttledTime, _ = n.Group.Throttling() // on a host without CPU quotas, the time stays 0
 	}
 	interval := max(stallPollInterval, time.Duration(len(nodes))*pollIntervalPerNode)
 	tick := beat.New(interval, 0)
@@ -91,12 +91,12 @@ func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, report fun
 
 // poll returns the node's kind of stall in the given round, or "" if the node is running.
 func (n *watchedNode) poll(round int) run.Standstill {
-	if round%slowCheckRounds == 0 {
-		if n.pidsStale || round%listRounds == 0 {
+	if round%slowCheckIntervalRounds == 0 {
+		if n.pidsStale || round%listIntervalRounds == 0 {
 			var err error
 			n.pids, err = n.Group.PidsBy(n.files)
 			n.pidsStale = len(n.pids) == 0
-			n.down = n.pidsStale && err == nil
+			n.isDown = n.pidsStale && err == nil
 		}
 		n.slowCheckResult = n.checkRoutesAndQuota()
 	}
@@ -119,7 +119,7 @@ func (n *watchedNode) recordState(kind run.Standstill, at time.Duration, report 
 // checkProcesses checks whether the node is down, frozen or stopped. Otherwise it returns the last result of
 // checkRoutesAndQuota.
 func (n *watchedNode) checkProcesses() run.Standstill {
-	if n.down {
+	if n.isDown {
 		return run.NodeDown
 	}
 	if frozen, _ := n.Group.FrozenBy(n.files); frozen {
@@ -129,7 +129,7 @@ func (n *watchedNode) checkProcesses() run.Standstill {
 		switch state, err := n.files.State(pid); {
 		case err != nil:
 			n.pidsStale = true
-		case state == 'T' || (state == 't' && n.heldByTracer(pid)):
+		case state == 'T' || (state == 't' && n.isHeldByTracer(pid)):
 			return run.NodeStopped
 		}
 	}
@@ -138,10 +138,10 @@ func (n *watchedNode) checkProcesses() run.Standstill {
 
 // isHeldByTracer reports whether a process is still in the same ptrace stop as at an earlier poll. The tracer that
 // implements the clock.skew fault causes many stops of a few microseconds, which are not stalls.
-func (n *watchedNode) heldByTracer(pid int) bool {
+func (n *watchedNode) isHeldByTracer(pid int) bool {
 	st, err := proc.ReadStatus(pid)
-	before, seen := n.switches[pid]
-	n.switches[pid] = st.VoluntarySwitches
+	before, seen := n.contextSwitches[pid]
+	n.contextSwitches[pid] = st.VoluntarySwitches
 	return err == nil && seen && st.VoluntarySwitches == before
 }
 
@@ -151,8 +151,8 @@ func (n *watchedNode) checkRoutesAndQuota() run.Standstill {
 		return run.NodeUnreachable
 	}
 	if st, err := n.Group.ThrottlingBy(n.files); err == nil {
-		more := st - n.throttled
-		n.throttled = st
+		more := st - n.throttledTime
+		n.throttledTime = st
 		// Throttling by the node's configured quota is normal, and does not count as a stall.
 		if more > minThrottledTime && !n.Group.AtOwnQuota() {
 			return run.NodeThrottled

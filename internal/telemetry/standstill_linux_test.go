@@ -18,7 +18,7 @@ import (
 )
 
 // The test stops, freezes and kills the only process of a node.
-func TestStandstillsReportsStoppedFrozenAndDownNode(t *testing.T) {
+func TestStallWatcherReportsStoppedFrozenAndDownNode(t *testing.T) {
 	needs.Host(t, needs.Root)
 	h, err := cgroup.Discover()
 	if err != nil {

@@ -14,16 +14,16 @@ import (
 	"brownout/internal/telemetry/cost"
 )
 
-// maxFsyncs bounds the number of fsyncs in one measurement, on disks where they are very fast.
-const maxFsyncs = 300
+// maxFsyncsPerMeasurement bounds the number of fsyncs in one measurement, on disks where they are very fast.
+const maxFsyncsPerMeasurement = 300
 
-// fsyncP50 returns the median latency of fsyncs on a temporary file in dir. It spreads the fsyncs over d, so that the
+// measureMedianFsync returns the median latency of fsyncs on a temporary file in dir. It spreads the fsyncs over d, so that the
 // probe itself adds little noise.
-func fsyncP50(ctx context.Context, dir string, d time.Duration) (time.Duration, error) {
+func measureMedianFsync(ctx context.Context, dir string, d time.Duration) (time.Duration, error) {
 	watch, stop := context.WithTimeout(ctx, d)
 	defer stop()
 	all := &fsyncTally{}
-	p, err := startFsyncLoop(watch, dir, max(d/maxFsyncs, time.Millisecond), all)
+	p, err := startFsyncLoop(watch, dir, max(d/maxFsyncsPerMeasurement, time.Millisecond), all)
 	if err != nil {
 		return 0, err
 	}
@@ -38,12 +38,12 @@ func fsyncP50(ctx context.Context, dir string, d time.Duration) (time.Duration, 
 	return time.Duration(all.latencies.Quantile(0.5)), nil
 }
 
-// An fsync counts as a disk stall if it takes much longer than usual: more than stallFactor times the usual latency,
+// An fsync counts as a disk stall if it takes much longer than usual: more than stallLatencyFactor times the usual latency,
 // with that threshold clamped between minStallThreshold and maxStallThreshold.
 const (
 	minStallThreshold  = 20 * time.Millisecond
 	maxStallThreshold  = 200 * time.Millisecond
-	stallFactor        = 10 // the usual latency is taken to be the 25th percentile
+	stallLatencyFactor = 10 // the usual latency is taken to be the 25th percentile
 	fsyncProbeInterval = 50 * time.Millisecond
 )
 
@@ -62,28 +62,28 @@ type Stalls struct {
 
 // An fsyncTally summarizes the fsyncs after a given time. Its memory grows only with the number of slow fsyncs.
 type fsyncTally struct {
-	from      time.Time
-	latencies stats.Hist
-	slow      []Wait // fsyncs that took longer than minStallThreshold
+	start      time.Time
+	latencies  stats.Hist
+	slowFsyncs []Wait // fsyncs that took longer than minStallThreshold
 }
 
 // add records an fsync. If the fsync began before t.start, only the time after t.start counts.
 func (t *fsyncTally) add(w Wait) {
-	if w.Began.Before(t.from) {
-		w = Wait{t.from, w.Took - t.from.Sub(w.Began)}
+	if w.Began.Before(t.start) {
+		w = Wait{t.start, w.Took - t.start.Sub(w.Began)}
 	}
 	t.latencies.Record(int64(w.Took))
 	if w.Took > minStallThreshold {
-		t.slow = append(t.slow, w)
+		t.slowFsyncs = append(t.slowFsyncs, w)
 	}
 }
 
 // stalls returns the fsyncs that took far longer than usual, and their share of an interval of the given length.
 func (t *fsyncTally) stalls(interval time.Duration) Stalls {
 	s := Stalls{Longest: time.Duration(t.latencies.Max())}
-	limit := min(stallFactor*time.Duration(t.latencies.Quantile(0.25)), maxStallThreshold)
+	limit := min(stallLatencyFactor*time.Duration(t.latencies.Quantile(0.25)), maxStallThreshold)
 	var stalledTime time.Duration
-	for _, w := range t.slow {
+	for _, w := range t.slowFsyncs {
 		if w.Took > limit {
 			stalledTime += w.Took
 			s.Waits = append(s.Waits, w)
@@ -95,16 +95,16 @@ func (t *fsyncTally) stalls(interval time.Duration) Stalls {
 
 // An fsyncLoop is a running probe that appends to a file and syncs it periodically.
 type fsyncLoop struct {
-	mu      sync.Mutex
-	began   time.Time     // start of the pending fsync; zero if there is none
-	longest time.Duration // longest fsync since the last sample; 0 if none has finished
-	tallies []*fsyncTally
-	err     error
-	done    chan struct{}
+	mu           sync.Mutex
+	pendingSince time.Time     // start of the pending fsync; zero if there is none
+	longestFsync time.Duration // longest fsync since the last sample; 0 if none has finished
+	tallies      []*fsyncTally
+	err          error
+	done         chan struct{}
 }
 
-// maxSyncFileSize is the size at which the probe's file is truncated.
-const maxSyncFileSize = 4 << 20
+// maxFsyncFileBytes is the size at which the probe's file is truncated.
+const maxFsyncFileBytes = 4 << 20
 
 // startFsyncLoop appends to a temporary file in dir and syncs it at the given interval until ctx ends. It syncs at
 // least once.
@@ -129,7 +129,7 @@ func startFsyncLoop(
 		block := make([]byte, 512)
 		// Use random data, because a file system that compresses would store zeros as a hole. rand.Read never fails.
 		_, _ = rand.Read(block)
-		for at := int64(0); ; at = (at + int64(len(block))) % maxSyncFileSize {
+		for at := int64(0); ; at = (at + int64(len(block))) % maxFsyncFileBytes {
 			ok := false
 			cost.Probes.Do(func() { ok = p.appendAndSync(f, block, at) })
 			if !ok {
@@ -146,27 +146,27 @@ func startFsyncLoop(
 }
 
 // appendAndSync writes block at the given offset and syncs the file. It reports whether both succeeded.
-func (p *fsyncLoop) appendAndSync(f *os.File, block []byte, at int64) bool {
-	if at == 0 {
+func (p *fsyncLoop) appendAndSync(f *os.File, block []byte, offset int64) bool {
+	if offset == 0 {
 		_ = f.Truncate(0) // if this fails, the probe overwrites the file instead
 	}
-	_, err := f.WriteAt(block, at)
+	_, err := f.WriteAt(block, offset)
 	began := time.Now()
 	p.mu.Lock()
-	p.began = began
+	p.pendingSince = began
 	p.mu.Unlock()
 	if err == nil {
 		err = fdatasync(f)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.began = time.Time{}
+	p.pendingSince = time.Time{}
 	if err != nil {
 		p.err = fmt.Errorf("measure fsync: %w", err)
 		return false
 	}
 	w := Wait{began, time.Since(began)}
-	p.longest = max(p.longest, w.Took)
+	p.longestFsync = max(p.longestFsync, w.Took)
 	for _, t := range p.tallies {
 		t.add(w)
 	}

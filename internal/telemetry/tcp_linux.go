@@ -15,9 +15,9 @@ import (
 )
 
 // newTCPReader returns a function that reads a node's TCP metrics.
-func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
+func newTCPReader(n Node, watch *tcpdiag.Watch) Numbers {
 	t := newTCPAggregator(n.Peers)
-	own := connFilter{pids: n.Pids}
+	own := connFilter{listPids: n.Pids}
 	return func(context.Context) (map[string]float64, error) {
 		conns, err := watch.Conns()
 		if err != nil {
@@ -39,35 +39,35 @@ func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
 
 // A connFilter selects the connections that belong to a set of processes.
 type connFilter struct {
-	pids func() ([]int, error) // lists the processes; if nil, all connections are selected
-	held map[uint32]bool       // by socket inode: whether the processes owned the connection at the last scan
+	listPids func() ([]int, error) // lists the processes; if nil, all connections are selected
+	isOwned  map[uint32]bool       // by socket inode: whether the processes owned the connection at the last scan
 }
 
 // filter returns the connections that the processes hold. It scans their descriptors only when it meets a new
 // connection. If it lacks permission to read them, it returns all connections.
 func (o *connFilter) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
-	if o.pids == nil {
+	if o.listPids == nil {
 		return conns, nil
 	}
-	if slices.ContainsFunc(conns, func(c tcpdiag.Conn) bool { _, known := o.held[c.Inode]; return !known }) {
-		pids, err := o.pids()
+	if slices.ContainsFunc(conns, func(c tcpdiag.Conn) bool { _, known := o.isOwned[c.Inode]; return !known }) {
+		pids, err := o.listPids()
 		if err != nil {
 			return nil, err
 		}
 		sockets, err := proc.Sockets(pids)
 		if errors.Is(err, fs.ErrPermission) {
-			o.pids = nil
+			o.listPids = nil
 			return conns, nil
 		}
 		if err != nil {
 			return nil, err
 		}
-		o.held = map[uint32]bool{0: false} // inode 0 marks a connection that has not been accepted yet
+		o.isOwned = map[uint32]bool{0: false} // inode 0 marks a connection that has not been accepted yet
 		for _, c := range conns {
-			o.held[c.Inode] = sockets[c.Inode]
+			o.isOwned[c.Inode] = sockets[c.Inode]
 		}
 	}
-	return slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return !o.held[c.Inode] }), nil
+	return slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return !o.isOwned[c.Inode] }), nil
 }
 
 // A tcpAggregator sums the statistics of connections into counters that keep growing when connections close.
@@ -75,9 +75,9 @@ type tcpAggregator struct {
 	peers map[netip.Addr]string
 	// previous and current hold the totals of each connection in the previous and the current reading, by socket
 	// cookie.
-	last, now    map[uint64]tcpTotals
-	peer, client connGroup
-	byPeer       map[string]*connGroup // connections to each peer, by node name
+	previous, current      map[uint64]tcpTotals
+	peerConns, clientConns connGroup
+	byPeer                 map[string]*connGroup // connections to each peer, by node name
 }
 
 type tcpTotals struct{ opened, retrans, segments, sent, received uint64 }
@@ -85,43 +85,43 @@ type tcpTotals struct{ opened, retrans, segments, sent, received uint64 }
 // A connGroup holds the summed statistics of a group of connections.
 type connGroup struct {
 	tcpTotals
-	tcpState
+	tcpGauges
 }
 
 // tcpGauges holds the gauges of a connGroup. An RTT of 0 is unknown. lowRTT is the lowest current RTT among the
 // connections that sent data, and minRTT is the lowest minimum RTT that the kernel reports.
-type tcpState struct{ conns, maxRTT, lowRTT, minRTT, unacked, lost, notSent, sendQueue, recvQueue float64 }
+type tcpGauges struct{ conns, maxRTT, lowRTT, minRTT, unacked, lost, notSent, sendQueue, recvQueue float64 }
 
 func newTCPAggregator(peers map[netip.Addr]string) *tcpAggregator {
 	return &tcpAggregator{
-		peers: peers, last: map[uint64]tcpTotals{}, now: map[uint64]tcpTotals{},
+		peers: peers, previous: map[uint64]tcpTotals{}, current: map[uint64]tcpTotals{},
 		byPeer: map[string]*connGroup{},
 	}
 }
 
 func (t *tcpAggregator) metrics(conns []tcpdiag.Conn) map[string]float64 {
-	t.peer.tcpState = tcpState{}
-	t.client.tcpState = tcpState{}
+	t.peerConns.tcpGauges = tcpGauges{}
+	t.clientConns.tcpGauges = tcpGauges{}
 	for _, p := range t.byPeer {
-		p.tcpState = tcpState{}
+		p.tcpGauges = tcpGauges{}
 	}
 	for _, c := range conns {
-		was := t.last[c.Cookie]
+		was := t.previous[c.Cookie]
 		now := tcpTotals{1, uint64(c.Retrans), uint64(c.Segments), c.BytesSent, c.BytesReceived}
-		t.now[c.Cookie] = now
+		t.current[c.Cookie] = now
 		peer, ok := t.peers[c.Remote.Addr().Unmap()]
 		if !ok {
-			t.client.add(c, was, now)
+			t.clientConns.add(c, was, now)
 			continue
 		}
 		if t.byPeer[peer] == nil {
 			t.byPeer[peer] = &connGroup{}
 		}
-		t.peer.add(c, was, now)
+		t.peerConns.add(c, was, now)
 		t.byPeer[peer].add(c, was, now)
 	}
-	clear(t.last)
-	t.last, t.now = t.now, t.last
+	clear(t.previous)
+	t.previous, t.current = t.current, t.previous
 
 	v := make(map[string]float64, 28+7*len(t.byPeer))
 	var name string
@@ -131,7 +131,7 @@ func (t *tcpAggregator) metrics(conns []tcpdiag.Conn) map[string]float64 {
 			set(metric, rtt)
 		}
 	}
-	for side, p := range map[string]*connGroup{"peer": &t.peer, "client": &t.client} {
+	for side, p := range map[string]*connGroup{"peer": &t.peerConns, "client": &t.clientConns} {
 		name = side
 		set(run.TCPConns, p.conns)
 		set(run.TCPOpened, float64(p.opened))
@@ -173,9 +173,9 @@ func (p *connGroup) add(c tcpdiag.Conn, was, now tcpTotals) {
 	p.conns++
 	p.maxRTT = max(p.maxRTT, float64(c.RTT))
 	if now.sent > was.sent { // the RTT of a connection that sent nothing is stale
-		p.lowRTT = minKnown(p.lowRTT, float64(c.RTT))
+		p.lowRTT = minNonZero(p.lowRTT, float64(c.RTT))
 	}
-	p.minRTT = minKnown(p.minRTT, float64(c.MinRTT))
+	p.minRTT = minNonZero(p.minRTT, float64(c.MinRTT))
 	p.unacked += float64(c.Unacked)
 	p.lost += float64(c.Lost)
 	p.notSent += float64(c.NotSent)
@@ -183,5 +183,5 @@ func (p *connGroup) add(c tcpdiag.Conn, was, now tcpTotals) {
 	p.recvQueue += float64(c.RecvQueue)
 }
 
-// minKnown returns the lower of two values, ignoring a 0, which means unknown.
-func minKnown(a, b float64) float64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+// minNonZero returns the lower of two values, ignoring a 0, which means unknown.
+func minNonZero(a, b float64) float64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
