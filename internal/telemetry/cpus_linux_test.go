@@ -68,22 +68,22 @@ func TestCPUUsageIsComputedForAllCPUsAndForPinnedOrQuotaLimitedCPUs(t *testing.T
 			all: run.CPUUse{Testbed: 0.5},
 		},
 		{
-			name: "8 CPUs, the testbed's are saturated", allowed: "0-7", pinned: "0-1",
+			name: "8 CPUs, brownout's own CPUs are saturated", allowed: "0-7", pinned: "0-1",
 			load: map[string]int{"0-1": 100, "2-7": 20}, testbed: 2 * s,
 			all: run.CPUUse{Testbed: 0.25, Idle: 0.6}, confined: &run.CPUUse{Testbed: 1},
 		},
 		{
-			name: "8 CPUs, the nodes' are saturated", allowed: "0-7", pinned: "0-1",
+			name: "8 CPUs, the nodes' CPUs are saturated", allowed: "0-7", pinned: "0-1",
 			load: map[string]int{"0-1": 40, "2-7": 100}, testbed: 8 * s / 10,
 			all: run.CPUUse{Testbed: 0.1, Idle: 0.15}, confined: &run.CPUUse{Testbed: 0.4, Idle: 0.6},
 		},
 		{
-			name: "64 CPUs, the testbed's are saturated", allowed: "0-63", pinned: "0-7,32-39",
+			name: "64 CPUs, brownout's own CPUs are saturated", allowed: "0-63", pinned: "0-7,32-39",
 			load: map[string]int{"0-7,32-39": 100, "8-31,40-63": 0}, testbed: 16 * s,
 			all: run.CPUUse{Testbed: 0.25, Idle: 0.75}, confined: &run.CPUUse{Testbed: 1},
 		},
 		{
-			name: "64 CPUs, the nodes' are saturated", allowed: "0-63", pinned: "0-7,32-39",
+			name: "64 CPUs, the nodes' CPUs are saturated", allowed: "0-63", pinned: "0-7,32-39",
 			load: map[string]int{"0-7,32-39": 25, "8-31,40-63": 100}, testbed: 4 * s,
 			all: run.CPUUse{Testbed: 0.0625, Idle: 0.1875}, confined: &run.CPUUse{Testbed: 0.25, Idle: 0.75},
 		},

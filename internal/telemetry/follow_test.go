@@ -15,9 +15,9 @@ func TestSendingSamplesDoesNotBlockOnSlowConsumer(t *testing.T) {
 		minSamples, maxSamples int           // bounds on how many of the 2000 samples the callback receives
 		ends                   time.Duration
 	}{
-		{"quick", 0, 2000, 2000, 0},
+		{"fast callback", 0, 2000, 2000, 0},
 		{"slow", 25 * time.Millisecond, 800, 810, drainTimeout},
-		{"stuck", time.Hour, 1, 1, drainTimeout},
+		{"blocked callback", time.Hour, 1, 1, drainTimeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -16,12 +16,12 @@ func TestSlowFsyncsAreReportedAsFractionOfTimeStalled(t *testing.T) {
 		share   float64
 		longest time.Duration
 	}{
-		{"quiet", append(slices.Clone(usual), 3*ms, 19*ms), 0, 19 * ms},
+		{"no stalls", append(slices.Clone(usual), 3*ms, 19*ms), 0, 19 * ms},
 		{"two stalls", append(slices.Clone(usual), 100*ms, 150*ms), 0.05, 150 * ms},
-		{"a slow disk is not one that stands still", slices.Repeat([]time.Duration{30 * ms, 50 * ms}, 50), 0, 50 * ms},
-		{"one wait for nearly all the time", []time.Duration{ms / 4, 4 * time.Second}, 0.8, 4 * time.Second},
-		{"one wait for all the time", []time.Duration{5 * time.Second}, 1, 5 * time.Second},
-		{"no time", nil, 0, 0},
+		{"a uniformly slow disk is not stalled", slices.Repeat([]time.Duration{30 * ms, 50 * ms}, 50), 0, 50 * ms},
+		{"one fsync takes nearly all the time", []time.Duration{ms / 4, 4 * time.Second}, 0.8, 4 * time.Second},
+		{"one fsync takes all the time", []time.Duration{5 * time.Second}, 1, 5 * time.Second},
+		{"no fsyncs", nil, 0, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var all fsyncTally

@@ -52,7 +52,7 @@ func TestTCPCountersKeepGrowingWhenConnectionsClose(t *testing.T) {
 			},
 		},
 		{
-			"the peer's was replaced by two",
+			"the peer's connection is replaced by two new ones",
 			[]tcpdiag.Conn{
 				{Cookie: 3, Remote: n2, RTT: time.Millisecond, Retrans: 1, BytesSent: 10},
 				{Cookie: 4, Remote: n2, RTT: 2 * time.Millisecond},
@@ -64,7 +64,7 @@ func TestTCPCountersKeepGrowingWhenConnectionsClose(t *testing.T) {
 				"peer_opened": 3, "client_opened": 1, "to_n2_retrans": 3, "to_n2_sent_bytes": 110,
 			},
 		},
-		{"all are gone", nil, map[string]float64{
+		{"all connections are closed", nil, map[string]float64{
 			"peer_opened": 3, "client_opened": 1, "peer_segments": 6, "peer_retrans": 3, "peer_sent_bytes": 110,
 			"client_received_bytes": 7,
 		}},
