@@ -29,7 +29,7 @@ func (s server) blockingWorkUnchanged(w run.RequestWait) bool {
 	return s.before.meanBlockingWorkTime(w) > minShare*s.before.meanLatency() && !s.blockingWorkSlowed(w)
 }
 
-// stateOfStage returns the state to which a wait that the kernel measured is attributed. [run.OnDependent] means that the
+// stateOf returns the state to which a wait that the kernel measured is attributed. [run.OnDependent] means that the
 // time must be broken down further at the peer that was called.
 func (s server) stateOf(w run.RequestWait) run.State {
 	root := rootState(w)
