@@ -168,7 +168,7 @@ func (h *History) Name(o *history.Op) string {
 		return name
 	}
 	w := h.terminology()
-	if write, ok := h.wasWrite[o.ID]; ok { // use the kind in the file, which useVersions may have changed
+	if write, ok := h.wasWrite[o.ID]; ok { // use the kind in the file, which applyVersions may have changed
 		kind := history.CAS
 		if write {
 			kind = history.Put
