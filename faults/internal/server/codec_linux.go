@@ -25,8 +25,8 @@ func (b *Bench) injectCodec(ctx context.Context, site fault.Site, d fault.Dose) 
 	return b.codecs.Inject(ctx, site.Nodes, d, codecOf)
 }
 
-// codecOf converts the parameters of codec.switch to a request. The request may be empty, since a profile can scale the
-// parameters down to zero.
+// codecRequestOf converts the parameters of codec.switch to a request for the target. The request may be empty, since a
+// severity profile can scale the parameters down to zero.
 func codecOf(d fault.Dose) (kvserver.CodecRequest, error) {
 	r := kvserver.CodecRequest{
 		Codec: d.String("codec"), BloatBytes: int(d.Float("bloat_bytes")),
@@ -41,8 +41,8 @@ func codecOf(d fault.Dose) (kvserver.CodecRequest, error) {
 	return r, nil
 }
 
-// setCodec sends a node the combination of all codec requests: the codec of the latest one that names a codec, and the
-// sums of their extra bytes and fields.
+// setCodec sends a node the combination of all codec requests: the codec of the latest request that names a codec, and
+// the sums of the extra bytes and fields of all requests.
 func (b *Bench) setCodec(ctx context.Context, node string, requests []kvserver.CodecRequest) error {
 	var all kvserver.CodecRequest
 	for _, r := range requests {
@@ -58,8 +58,8 @@ func (b *Bench) setCodec(ctx context.Context, node string, requests []kvserver.C
 	return nil
 }
 
-// A codecMeter reads the nodes' logs from their disks, and checks the encoding of the entries and their size per
-// command. It sends a few writes itself, so that there are entries to read.
+// A codecMeter reads the nodes' write-ahead logs from their disks, and checks the encoding of the log entries and their
+// size per command. It sends a few writes itself, so that there are entries to read.
 type codecMeter struct {
 	b       *Bench
 	names   []string
@@ -81,22 +81,26 @@ type codecNode struct {
 
 // codecStats summarizes the entries that were read from a node's log.
 type codecStats struct {
-	entries, asRequested, asConfigured int // number of entries: in total, in the requested encoding, in the configured encoding
+	// the number of log entries in total, with the requested encoding and with the configured encoding
+	entries, asRequested, asConfigured int
 	commands, bytes                    int
-	requestedBytes                     int // size that the same commands would have in the requested encoding
+	requestedBytes                     int // size in bytes that the same commands would have in the requested encoding
 	configuredBytes                    int
-	codec                              string // codec of the last entry
+	codec                              string // name of the codec of the last entry
 }
 
 // Limits and tolerances of a codecMeter.
 const (
-	minCodecEntries       = 5 // per node, for a conclusion
+	minCodecEntries       = 5 // number of log entries per node that a conclusion needs
 	codecBaselineInterval = 200 * time.Millisecond
 	codecPollInterval     = 100 * time.Millisecond
-	maxSampledBytes       = 16 << 10        // bytes of entries decoded per poll; always at least one entry
-	codecEntriesTimeout   = 5 * time.Second // how long to wait for minCodecEntries entries
-	entrySizeTolerance    = 0.02            // relative; gob numbers its types in order of use, which may take a byte more
-	minRequestedFraction  = 0.9             // below 1, since some entries are in flight at the injection
+	// bytes of log entries that are decoded per poll; at least one entry always is
+	maxSampledBytes     = 16 << 10
+	codecEntriesTimeout = 5 * time.Second // how long to wait for minCodecEntries entries
+	// relative tolerance, since gob numbers its types in order of use, which may take a byte more
+	entrySizeTolerance = 0.02
+	// fraction of log entries that must have the requested encoding; below 1, since some are in flight at the injection
+	minRequestedFraction = 0.9
 )
 
 func meterCodec(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -151,8 +155,8 @@ func readCodecMetrics(ctx context.Context, n *cluster.Node) (kvserver.Codec, err
 	return got.Codec, nil
 }
 
-// collectEntries resets the nodes' stats, and samples their new log entries every interval until each has enough. It
-// fails after the timeout.
+// collectEntries resets the nodes' stats, and samples their new log entries every interval until each node has enough.
+// It fails after the timeout.
 func (m *codecMeter) collectEntries(ctx context.Context, interval, timeout time.Duration) error {
 	for _, c := range m.nodes {
 		if err := c.tail.Next(func([]byte) {}); err != nil {
@@ -288,7 +292,7 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return fault.Judge(values, why, bads)
 }
 
-// judge adds a node's measurements to values and summarizes them in why. bad describes a deviation from the request,
+// evaluate adds a node's measurements to values and summarizes them in why. bad describes a deviation from the request,
 // and is "" if there is none.
 func (c *codecNode) judge(now kvserver.Codec, values map[string]any) (why, bad string) {
 	s := &c.stats

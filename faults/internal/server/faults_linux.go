@@ -1,4 +1,5 @@
-// Package server implements the faults that the target injects itself, in its locks, codec, GC and wall clock.
+// Package server implements the faults that the system under test injects into itself on request: in its locks, codec,
+// garbage collector and wall clock.
 package server
 
 import (
@@ -11,17 +12,17 @@ import (
 	"brownout/kvserver"
 )
 
-// A Bench holds the state of target-injected faults on one cluster.
+// A Bench holds the state of the faults that the nodes of one cluster inject into themselves.
 type Bench struct {
 	*fault.Bench
 	locks  fault.Ledger[string, kvserver.LockRequest]
 	codecs fault.Ledger[string, kvserver.CodecRequest]
 	Storms fault.Ledger[string, kvserver.StormRequest]
 	skews  fault.Ledger[string, kvserver.ClockRequest]
-	drifts map[string]drift // accumulated clock drift by node; guarded by the lock of skews
+	drifts map[string]drift // the accumulated clock drift of each node; guarded by the lock of skews
 }
 
-// At returns the state of target-injected faults on b, and creates it on first use.
+// At returns the state of this package's faults that is stored in b, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
@@ -39,13 +40,14 @@ func newBench(base *fault.Bench) *Bench {
 	return b
 }
 
-// agentSource returns the source "agent" for a kind of fault that the target injects itself on request.
+// agentSource returns the provider named "agent" for a kind of fault that the target injects itself on request.
 func agentSource(kind string, inject fault.InjectFunc[Bench], bound fault.Check) []fault.Source[Bench] {
 	probe := func(b *Bench, ctx context.Context) error { return b.probeAdmin(ctx, kind) }
 	return []fault.Source[Bench]{fault.Via("agent", probe, inject, bound)}
 }
 
-// Faults is the table of target-injected faults.
+// Faults lists the kinds of faults that the target injects itself, each with its providers, its meter and its
+// calibration settings.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "lock.hold", Meter: meterHold,

@@ -59,7 +59,7 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 	for _, n := range nodes {
 		clients = append(clients, admin.Of(n))
 	}
-	for i, c := range clients { // fail now if a node is unreachable, not at its first pause
+	for i, c := range clients { // fail now if a node is unreachable, rather than at its first pause
 		if err := c.Call(ctx, http.MethodGet, "/status", nil, nil); err != nil {
 			return nil, fmt.Errorf("read the status of %s: %w", nodes[i].Name(), err)
 		}

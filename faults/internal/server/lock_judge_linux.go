@@ -10,9 +10,9 @@ import (
 	"brownout/kvserver"
 )
 
-// Tolerances of lock.hold. The hold time in the target's metrics is exact if the host has spare CPUs. A client's
-// latency includes its own hold and those of the requests ahead of it, so it rises by at least one hold and at most a
-// few.
+// The tolerances of lock.hold. The hold time in the target's metrics is exact if the host has spare CPUs. A client's
+// latency includes the hold time of its own request and of the requests ahead of it, so the latency rises by at least
+// one hold time and at most a few.
 const (
 	holdLowRelTolerance  = 0.1
 	holdLowAbsTolerance  = 60 * time.Microsecond
@@ -25,7 +25,7 @@ const (
 	saturationThreshold  = 0.8 // a lock that is held for more than this fraction of the time is saturated
 )
 
-// A holdJudge is the [lockJudge] of lock.hold.
+// A holdEvaluator is the [lockEvaluator] of lock.hold, a fault that makes requests hold a lock for longer.
 type holdJudge struct{ request kvserver.LockHold }
 
 func meterHold(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -74,9 +74,9 @@ func (j holdJudge) judge(baseline, current lockSample, values map[string]any) (w
 	return strings.Join(whys, ", "), strings.Join(bads, ", ")
 }
 
-// compare describes how the added latency and hold time of n requests deviate from the requested ones, or returns "". A
-// saturated lock has no upper limit on latency, since the fault specifies only the hold time and not the length of the
-// queue.
+// describeDeviation describes how the added latency and hold time of n requests deviate from the requested values, or
+// returns "". A saturated lock has no upper limit on latency, since the fault specifies only the hold time and not the
+// length of the queue.
 func (j holdJudge) compare(addedLatency, addedHold time.Duration, n int, saturated bool) string {
 	add := time.Duration(j.request.AddNS)
 	wait := fault.Tolerance(add, waitLowRelTolerance, waitLowAbsTolerance)
@@ -98,7 +98,7 @@ func (j holdJudge) compare(addedLatency, addedHold time.Duration, n int, saturat
 	return ""
 }
 
-// cycleTime returns two hold times, since a request may have to wait for the previous hold.
+// cycleTime returns twice the added hold time, since a request may have to wait for the previous holder of the lock.
 func (j holdJudge) cycleTime() time.Duration { return 2 * time.Duration(j.request.AddNS) }
 
 func (j holdJudge) checkHealed(baseline, current lockSample) string {
@@ -120,30 +120,32 @@ func (j holdJudge) checkHealed(baseline, current lockSample) string {
 	return ""
 }
 
-// probeInterval returns the time between two probe writes. It is short enough that most long convoys get a write in
-// their first half.
+// probeInterval returns the time between two probe writes. It is short enough that most long lock convoys get a write
+// in their first half.
 func (j convoyJudge) probeInterval() time.Duration {
 	return min(max(time.Duration(j.request.HoldNS*(1+j.request.Contenders))/5, 3*time.Millisecond), 10*time.Millisecond)
 }
 
-// minBlockedWrites returns how many writes must have been blocked in the given number of periods: half of those that
-// are expected to arrive in the first half of a convoy.
+// minBlockedWrites returns how many writes must have been blocked in the given number of periods: half of the writes
+// that are expected to arrive in the first half of a lock convoy.
 func (j convoyJudge) minBlockedWrites(typical, want time.Duration, rounds int) int {
 	hitRate := min(1, float64(want/2)/float64(typical+j.probeInterval()))
 	return max(1, int(hitRate*float64(rounds-1)/2))
 }
 
-// Relative and absolute tolerances of lock.convoy, below and above the requested blocking time.
+// The relative and absolute tolerances of lock.convoy, below and above the requested blocking time.
 const (
 	convoyLowRelTolerance  = 0.35
 	convoyLowAbsTolerance  = 4 * time.Millisecond
 	convoyHighRelTolerance = 0.4
 	convoyHighAbsTolerance = 20 * time.Millisecond
 	minLongConvoy          = 10 * time.Millisecond
-	maxHealthyApplyWait    = 200 * time.Microsecond // apply lock wait per period that is normal without a convoy
+	// wait for the apply lock per period that is normal without a lock convoy
+	maxHealthyApplyWait = 200 * time.Microsecond
 )
 
-// A convoyJudge is the [lockJudge] of lock.convoy.
+// A convoyEvaluator is the [lockEvaluator] of lock.convoy, a fault in which several tasks periodically take a lock one
+// after another.
 type convoyJudge struct{ request kvserver.LockConvoy }
 
 func meterConvoy(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -155,7 +157,7 @@ func meterConvoy(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newLockMeter(b, site, probeIntervals{j.probeInterval(), 20 * time.Millisecond}, j)
 }
 
-// blockTime returns how long the tasks of one convoy together block the applying of writes.
+// blockTime returns how long the tasks of one lock convoy together keep the node from applying writes.
 func (j convoyJudge) blockTime(l kvserver.Locks) time.Duration {
 	return time.Duration(j.request.HoldNS*(1+j.request.Contenders)) / time.Duration(max(l.Shards, 1))
 }
@@ -166,7 +168,8 @@ func (j convoyJudge) judge(baseline, current lockSample, values map[string]any) 
 	typical := stats.Quantile(baseline.writes, 0.5)
 	blocked := fault.Stalls(current.writes, typical, want, rounds)
 	got := stats.Quantile(blocked, 0.5) + j.missedTime(typical, want)
-	// The total added wait for the apply lock, per period. It is at most the time for which the tasks hold the lock.
+	// applyWait is the total added wait for the apply lock, per period. It is at most the time for which the tasks hold
+	// the lock.
 	applyWait := time.Duration(current.locks.ApplyWait.SumNS-meanLatency(baseline.locks.ApplyWait).Nanoseconds()*current.locks.ApplyWait.Count) / time.Duration(rounds)
 	values["asked_ns"] = int64(want)
 	values["p50_ns"] = int64(got)
@@ -179,15 +182,15 @@ func (j convoyJudge) judge(baseline, current lockSample, values map[string]any) 
 		fault.Short(applyWait))
 	lowTol := fault.Tolerance(want, convoyLowRelTolerance, convoyLowAbsTolerance)
 	highTol := fault.Tolerance(want, convoyHighRelTolerance, convoyHighAbsTolerance)
-	// The probe's writes wait for nearly all of a long convoy. On a busy host a client's latency includes other waits,
-	// but the target's metrics do not, so they can detect a convoy of half the requested length.
+	// The probe's writes wait for nearly all of a long lock convoy. On a busy host a client's latency includes other
+	// waits, but the target's metrics do not, so the metrics can detect a convoy of half the requested length.
 	minApplyWait := want / 2
 	if want < minLongConvoy {
 		minApplyWait = want / 3
 	}
 	if shards := time.Duration(current.locks.Shards); shards > 1 {
-		// With several shards, an apply may meet the tasks in one shard after another, and wait until they have passed
-		// through all. Or it may reach a shard just as they leave it.
+		// With several lock shards, a write may be blocked by the tasks in one shard after another, and wait until they
+		// have passed through all shards. Or the write may reach a shard just as the tasks leave it.
 		highTol += time.Duration(j.request.HoldNS) * (shards - 1) / shards
 		minApplyWait = want / 8
 	}
@@ -206,9 +209,9 @@ func (j convoyJudge) judge(baseline, current lockSample, values map[string]any) 
 	return why, bad
 }
 
-// missedTime estimates how much of a convoy has passed before a probe write arrives. That is half of the time between
-// two writes, since the convoy can begin at any moment between them. The result is capped, because a convoy that short
-// cannot be measured by its length.
+// timeBeforeFirstWrite estimates how much of a lock convoy has passed before a probe write arrives. That is half of the
+// time between two writes, since the convoy can begin at any moment between them. The result is capped, because a
+// convoy that is short compared with that time cannot be measured by its length.
 func (j convoyJudge) missedTime(typical, want time.Duration) time.Duration {
 	return min(typical+j.probeInterval(), want/2) / 2
 }

@@ -9,8 +9,8 @@ import (
 	"brownout/kvserver"
 )
 
-// TestLockJudgesNeedBothLatencyAndMetrics checks that both the client's latency and the target's lock metrics must
-// match the request.
+// TestLockFaultIsVerifiedOnlyIfLatencyAndLockMetricsBothMatch checks that both the client's latency and the target's
+// lock metrics must match the request.
 func TestLockJudgesNeedBothLatencyAndMetrics(t *testing.T) {
 	const ms = time.Millisecond
 	repeat := func(n int, d time.Duration) (out []time.Duration) {
@@ -157,8 +157,8 @@ func TestLockMetricsSinceHandlesRestart(t *testing.T) {
 	}
 }
 
-// TestConvoyJudgeEstimatesFullLength checks that the estimate is right although probe writes arrive at any moment of a
-// convoy.
+// TestLockConvoyLengthIsEstimatedFromWritesThatArriveMidway checks that the estimate is right although probe writes
+// arrive at any moment of a convoy.
 func TestConvoyJudgeEstimatesFullLength(t *testing.T) {
 	const ms, rounds = time.Millisecond, 1000
 	for _, want := range []time.Duration{5 * ms, 10 * ms, 80 * ms} {

@@ -18,7 +18,7 @@ func (b *Bench) injectConvoy(ctx context.Context, site fault.Site, d fault.Dose)
 	return b.locks.Inject(ctx, site.Nodes, d, convoyOf)
 }
 
-// holdOf converts the parameters of lock.hold to a request.
+// holdRequestOf converts the parameters of lock.hold to a request for the target.
 func holdOf(d fault.Dose) (kvserver.LockRequest, error) {
 	h := kvserver.LockHold{AddNS: int64(d.Duration("add")), Which: d.String("which"), Share: 100, Busy: d.Bool("busy")}
 	if h.Which == "" {
@@ -34,7 +34,7 @@ func holdOf(d fault.Dose) (kvserver.LockRequest, error) {
 	return kvserver.LockRequest{Holds: []kvserver.LockHold{h}}, nil
 }
 
-// convoyOf converts the parameters of lock.convoy to a request.
+// convoyRequestOf converts the parameters of lock.convoy to a request for the target.
 func convoyOf(d fault.Dose) (kvserver.LockRequest, error) {
 	c := kvserver.LockConvoy{
 		HoldNS: int64(d.Duration("hold")), PeriodNS: int64(d.Duration("period")),
@@ -48,7 +48,7 @@ func convoyOf(d fault.Dose) (kvserver.LockRequest, error) {
 	return kvserver.LockRequest{Convoys: []kvserver.LockConvoy{c}}, nil
 }
 
-// setLocks sends a node the holds and convoys of all its active lock faults.
+// setLocks sends a node the combined requests of all its active lock.hold and lock.convoy faults.
 func (b *Bench) setLocks(ctx context.Context, node string, requests []kvserver.LockRequest) error {
 	var all kvserver.LockRequest
 	for _, r := range requests {

@@ -17,8 +17,8 @@ import (
 	"brownout/kvserver"
 )
 
-// A lockMeter measures lock contention by a probe client's latency and by the target's lock metrics. Both must agree:
-// latency has many causes, and metrics can be wrong. For the load that it adds, see [probeIntervals].
+// A lockMeter measures lock contention by a probe client's latency and by the target's lock metrics. Both must agree,
+// because latency has many causes and metrics can be wrong. For the load that the meter adds, see [probeIntervals].
 type lockMeter struct {
 	b         *Bench
 	names     []string
@@ -32,7 +32,7 @@ type lockMeter struct {
 	begun        time.Time
 	startCounts  []int // how often each node had been started when Measure began
 
-	watchPeriod fault.WatchPeriod // tracks the calls of Undone
+	watchPeriod fault.WatchPeriod // tracks since when Undone has been called regularly
 }
 
 // A lockSample holds one node's request latencies and lock metrics over a period of time.
@@ -42,8 +42,8 @@ type lockSample struct {
 	duration      time.Duration
 }
 
-// A lockJudge compares a sample with the node's baseline, during a lock fault and after its heal. Its methods describe
-// a deviation from the expected state in bad, which is "" if there is none.
+// A lockEvaluator compares a sample with the node's baseline, during a lock fault and after its heal. Its methods
+// describe a deviation from the expected state in bad, which is "" if there is none.
 type lockJudge interface {
 	judge(baseline, current lockSample, values map[string]any) (why, bad string)
 	checkHealed(baseline, current lockSample) (bad string)
@@ -51,12 +51,13 @@ type lockJudge interface {
 	cycleTime() time.Duration
 }
 
-// How long a lockMeter observes before a fault and after it, and how much evidence it needs.
+// These constants set how long a lockMeter observes before a fault and after it, and how much evidence it needs.
 const (
 	lockBaselineDuration  = 400 * time.Millisecond
 	lockHealCheckDuration = 300 * time.Millisecond
-	minLockRequests       = 5 // fewest reads, and fewest writes, that a sample needs
-	minLockCycles         = 4 // cycles of a fault that must pass before a missing effect counts against it
+	minLockRequests       = 5 // smallest number of reads, and of writes, that a sample needs
+	// number of cycle times (see lockEvaluator) after which a missing effect counts against the fault
+	minLockCycles = 4
 )
 
 func newLockMeter(b *Bench, site fault.Site, pause probeIntervals, j lockJudge) (fault.Meter, error) {
@@ -152,8 +153,8 @@ func lockMetricsSince(now, was kvserver.Locks) kvserver.Locks {
 
 func meanLatency(l kvserver.Latency) time.Duration { return time.Duration(l.SumNS / max(l.Count, 1)) }
 
-// metricsContext returns the context for one read of the nodes' metrics. The read may follow the end of the
-// measurement window, which is the end of ctx.
+// metricsContext returns the context for one read of the nodes' metrics. The returned context outlives ctx, because the
+// read may follow the end of the measurement.
 func metricsContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 }
@@ -183,7 +184,7 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	}
 	values := map[string]any{}
 	var whys, bad []string
-	// A shorter measurement can verify the fault, but is no evidence against it.
+	// A measurement that is shorter than this can verify the fault, but is no evidence against it.
 	needs := minLockCycles * m.judge.cycleTime()
 	for i, n := range m.nodes {
 		why, wrong := m.judge.judge(m.baseline[i], all[i], values)
@@ -207,7 +208,7 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var all []lockSample
-	if j, ok := m.judge.(convoyJudge); ok { // with a long period, a short check could fall between two convoys
+	if j, ok := m.judge.(convoyJudge); ok { // with a long period, a short check could fall between two lock convoys
 		fault.Sleep(ctx, min(j.cycleTime(), fault.RelapseWithin)-lockHealCheckDuration)
 	}
 	tooFew := false
@@ -250,10 +251,11 @@ func (m *lockMeter) Close() error {
 	return nil
 }
 
-// maxUnseenConvoys is how many periods may pass without a blocked write, in addition to [fault.PauseSlack].
+// maxUnseenConvoys is how many periods of lock.convoy may pass without a blocked write, in addition to
+// [fault.PauseSlack].
 const maxUnseenConvoys = 5
 
-// Undone checks that the periodic convoys of a lock.convoy still block writes.
+// Undone returns a reason if a lock.convoy no longer blocks writes periodically, and "" otherwise.
 func (m *lockMeter) Undone(context.Context, fault.Dose) string {
 	j, ok := m.judge.(convoyJudge)
 	if !ok {

@@ -21,7 +21,8 @@ import (
 )
 
 // A lockProbe is a sequential client that writes to the leader and reads one node's local state. A write counts as
-// complete once that node can serve it, so the probe sees whatever blocks that node's applies or reads.
+// complete once that node can serve it, so the probe measures anything that blocks that node from applying writes or
+// serving reads.
 type lockProbe struct {
 	c        *cluster.Cluster
 	nodeAddr string   // client address of the probed node
@@ -32,7 +33,7 @@ type lockProbe struct {
 
 	mu            sync.Mutex
 	reads, writes requestLog
-	err           error // the latest error of either request loop
+	err           error // the latest error of the read loop or the write loop
 }
 
 // A requestLog records a sequence of requests of one kind.
@@ -47,7 +48,7 @@ type timedRequest struct {
 	latency time.Duration
 }
 
-// lastProbeID numbers the probes, so that each writes to its own key.
+// lastProbeID numbers the probes, so that each probe writes to its own key.
 var lastProbeID atomic.Int64
 
 // A probe polls a follower for a new value maxImmediatePolls times without a pause, and then every
@@ -103,7 +104,7 @@ func (p *lockProbe) close() {
 	p.wg.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), liveness.DialWithin)
 	defer cancel()
-	// Connecting deletes the probe's key. This is best effort, since a leftover key does no harm.
+	// dialLeader deletes the probe's key as a side effect. This is best effort, since a leftover key does no harm.
 	if c, err := p.dialLeader(ctx); err == nil {
 		c.Close()
 	}
@@ -258,7 +259,7 @@ func (l *respConn) Close() error {
 	return l.Conn.Close()
 }
 
-// do sends a command and returns the text of the reply. An error reply is returned as an error.
+// call sends a command and returns the text of the reply. An error reply is returned as an error.
 func (l *respConn) do(args ...string) (string, error) {
 	l.out = kvload.Append(l.out[:0], args...)
 	if _, err := l.Write(l.out); err != nil {

@@ -21,7 +21,7 @@ import (
 	"brownout/kvserver"
 )
 
-// skewOf converts the parameters of clock.skew to a request for the target.
+// skewRequestOf converts the parameters of clock.skew to a request for the target.
 func skewOf(d fault.Dose) (kvserver.ClockRequest, error) {
 	rate := d.Float("rate") / 100
 	if d.String("direction") == "back" {
@@ -53,7 +53,8 @@ func lacksClockHook(n *cluster.Node) bool { return !cluster.Serves(n.Target(), "
 
 func (*Bench) probeWall(ctx context.Context) error { return cluster.ProbeWallClock(ctx) }
 
-// injectWall skews the wall clock of the nodes' processes from outside, for targets that cannot do it themselves.
+// injectExternalSkew skews the wall clock of the nodes' processes from outside, for targets that cannot do it
+// themselves.
 func (b *Bench) injectWall(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	return clock.At(b.Bench).Walls.Inject(ctx, site.Nodes, d, wallOf)
 }
@@ -64,17 +65,17 @@ func wallOf(d fault.Dose) (wallclock.Skew, error) {
 	return s, errors.Join(err, clock.Possible(s))
 }
 
-// A drift is the offset that a node's clock has accumulated while it ran at a wrong rate. A real clock keeps its offset
-// when a process restarts, so the offset is passed on to the next process.
+// A clockDrift is the offset that a node's clock has accumulated while it ran at a wrong rate. A real clock keeps its
+// offset when a process restarts, so the offset is passed on to the next process.
 type drift struct {
-	startCount    int // the node's start count when it last got a request
+	startCount    int // how often the node had been started when it last got a request
 	offsetAtStart time.Duration
-	accumulated   time.Duration // offset accumulated up to the time since
+	accumulated   time.Duration // offset that had accumulated by the time updatedAt
 	rate          float64
 	since         time.Time
 }
 
-// setSkew sends a node the combined offset and rate of all its active skews.
+// setSkew sends a node the combined offset and rate of all its active clock.skew faults.
 func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, requests []kvserver.ClockRequest) error {
 	var sum kvserver.ClockRequest
 	for _, r := range requests {
@@ -101,16 +102,16 @@ func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, requests []kvserve
 	return nil
 }
 
-// A skewMeter measures the nodes' wall clocks. It asks kvserver for the time as a client does. For other programs, it
-// makes their processes read the clock.
+// A skewMeter measures the nodes' wall clocks. It requests the time from kvserver as a client does. For other programs,
+// it makes their processes read the clock.
 type skewMeter struct {
 	b            *Bench
 	nodes        []*cluster.Node
 	base         []clock.Sample
 	first        []clock.Sample // the first samples since the fault became active
 	lastMeasured time.Time      // when the latest Measure ended
-	lastReading  fault.Reading  // reading of the latest Measure
-	lastAnswer   fault.Answer   // answer of the latest Measure
+	lastReading  fault.Reading  // the reading that the latest Measure returned
+	lastAnswer   fault.Answer   // the answer that the latest Measure returned
 }
 
 func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -154,7 +155,8 @@ func (m *skewMeter) tolerance(i int, s clock.Sample) time.Duration {
 	return s.Err + m.base[i].Err + clock.Least
 }
 
-// activeSkews returns the number of active skews on the meter's nodes. It waits for a change in progress.
+// countActiveSkews returns the number of active clock.skew faults on the meter's nodes. It waits for a change that is
+// in progress.
 func (m *skewMeter) activeSkews() (count int) {
 	for _, n := range m.nodes {
 		count += m.b.skews.Asks(n.Name()) + clock.At(m.b.Bench).Walls.Asks(n.Name())
@@ -204,7 +206,7 @@ func (m *skewMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"off_ns": int64(m.base[0].Off)}}, nil
 }
 
-const minDriftTolerance = 0.05 // percentage points of drift that are too few to matter
+const minDriftTolerance = 0.05 // smallest tolerance of a measured clock drift, in percentage points
 
 func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	request, err := skewOf(d)
@@ -220,7 +222,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	// a gap between the calls means that the fault was inactive
+	// A gap between two calls of Measure means that the fault was inactive, so start over.
 	if m.first == nil || began.Sub(m.lastMeasured) > fault.WatchEvery {
 		m.first = now
 	}
@@ -237,7 +239,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 			now = latest
 		}
 	}
-	<-ctx.Done() // returning early would tell the nemesis to stop measuring
+	<-ctx.Done() // returning early would signal that the measurement is complete
 	if request.Rate != 0 && !now[0].When.After(m.first[0].When) {
 		return fault.TooShort(2*time.Second, "a drift needs two samples")
 	}

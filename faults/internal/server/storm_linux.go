@@ -22,8 +22,8 @@ import (
 	"brownout/kvserver"
 )
 
-// StormOf converts the parameters of gc.storm to a request. It fails if the heap exceeds half of the host's available
-// memory.
+// StormOf converts the parameters of gc.storm to a request for the target. It fails if the requested heap exceeds half
+// of the host's available memory.
 func StormOf(d fault.Dose) (kvserver.StormRequest, error) {
 	req := kvserver.StormRequest{
 		HeapBytes: int64(d.Float("heap_bytes")), GOGC: int64(d.Float("gogc")),
@@ -60,20 +60,22 @@ func (b *Bench) setStorm(ctx context.Context, node string, requests []kvserver.S
 	return nil
 }
 
-// A stormMeter measures a GC storm by the kernel's RSS, the runtime's GC cycles and the gaps between pings.
+// A gcStormMeter measures a GC storm (very frequent garbage collection of a large heap) by the RSS that the kernel
+// reports, the runtime's GC cycles and the gaps between pings.
 type stormMeter struct {
 	b       *Bench
 	names   []string
 	request kvserver.StormRequest
 
 	liveness.Monitors
-	baseline    []stormSample
-	last        []stormSample // the samples of the latest Measure
-	begun       time.Time
-	ballastSeen map[string]int // by node: its start count when Undone last saw the ballast in memory
+	baseline []stormSample
+	last     []stormSample // the samples of the latest Measure
+	begun    time.Time
+	// for each node, how often it had been started when Undone last saw the requested heap in memory
+	ballastSeen map[string]int
 }
 
-// A stormSample is the state of a node's memory and garbage collector at one time.
+// A gcSample is the state of a node's memory and garbage collector at one time.
 type stormSample struct {
 	when      time.Time
 	rss       int64
@@ -143,14 +145,15 @@ func (m *stormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 const (
 	ballastRelTolerance = 0.1
 	ballastAbsTolerance = 4 << 20
-	rssSlack            = 48 << 20 // memory that the runtime may not have released yet after a heal
-	minStormGCRate      = 1.0      // GC cycles per second
-	// fraction of a CPU that counts as a storm if its cycles are too long to reach minStormGCRate
+	rssSlack            = 48 << 20 // bytes of memory that the runtime may not have released yet after a heal
+	minStormGCRate      = 1.0      // smallest number of GC cycles per second that counts as a storm
+	// minStormCPU is the fraction of a CPU that counts as a GC storm if the GC cycles are too long to reach
+	// minStormGCRate.
 	minStormCPU = 0.25
 )
 
-// stormSampleLead is how long before the end of a measurement the nodes are sampled. They reply slowly during a storm,
-// and a late reply would show their state after the heal.
+// stormSampleLeadTime is how long before the end of a measurement the nodes are sampled. They reply slowly during a GC
+// storm, and a late reply would show their state after the heal.
 const stormSampleLead = 400 * time.Millisecond
 
 // sampleAll samples all nodes concurrently.
@@ -211,7 +214,7 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			off > max(ballastRelTolerance*heap, ballastAbsTolerance)+allocBetweenCycles ||
 			rssGrowth < (1-ballastRelTolerance)*heap {
 			bad = append(bad, n.Name()+": the heap growth does not match the requested ballast")
-			// the heap is still growing
+			// If the heap is still growing, the measurement was too short.
 			if rssGrowth < (1-ballastRelTolerance)*heap &&
 				float64(now.rss-m.last[i].rss) > ballastRelTolerance*rssGrowth {
 				values = run.MarkTooShort(values,
@@ -265,9 +268,10 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return r, a, nil
 }
 
-// stormRemains describes what remains of a storm between the samples from and now, or returns "". On a starved host a
-// storm has few GC cycles and builds its ballast slowly, so their absence proves nothing. The storm is known to be over
-// only if something that it changed has changed back: GOGC, or the heap that the GC scanned during it.
+// describeStormRemains describes what remains of a GC storm between the samples from and now, or returns "". On a host
+// that is starved of CPU, a storm has few GC cycles and grows its heap slowly, so the absence of both proves nothing.
+// The storm is known to be over only if something that it changed has changed back: GOGC, or the heap that the GC
+// scanned during the storm.
 func stormRemains(request kvserver.StormRequest, before, during, from, now stormSample) (still string, known bool) {
 	switch {
 	case now.cycles-from.cycles > 3:
@@ -292,14 +296,15 @@ func stormRemains(request kvserver.StormRequest, before, during, from, now storm
 
 func (m *stormMeter) Close() error { m.Stop(); return nil }
 
-// Undone checks that the ballast is still in memory, once it has been seen there.
+// Undone returns a reason if the extra heap that the fault requests is no longer in memory after it has been seen
+// there, and "" otherwise.
 func (m *stormMeter) Undone(_ context.Context, d fault.Dose) string {
 	heap := d.Float("heap_bytes")
 	if m.ballastSeen == nil {
 		m.ballastSeen = map[string]int{}
 	}
 	for i, n := range m.Nodes {
-		startCount := n.Lives() // after a restart by another fault, the ballast has to grow again
+		startCount := n.Lives() // after a restart by another fault, the heap has to grow again
 		if !n.Running() {
 			continue
 		}

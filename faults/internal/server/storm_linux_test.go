@@ -6,7 +6,8 @@ import (
 	"brownout/kvserver"
 )
 
-// On a starved host a storm has few GC cycles and little ballast. It must not count as healed because of that.
+// On a host that is starved of CPU, a GC storm has few GC cycles and little extra heap. The storm must not count as
+// healed because of that.
 func TestGCStormOnStarvedHostIsNotReportedAsHealed(t *testing.T) {
 	const heap = 32 << 20
 	idle := stormSample{gogc: 100}
