@@ -32,7 +32,8 @@ func SetAffinity(n *cluster.Node, cpus []int) error {
 	return nil
 }
 
-// StrayCPUs returns the affinity of a node's thread that may run outside want, or "" if there is none.
+// StrayCPUs finds a thread of a node that may run on CPUs outside want, and returns that thread's CPU list. It returns
+// "" if there is no such thread.
 func StrayCPUs(n *cluster.Node, want []int) string {
 	pids, _ := n.Pids() // an error means that the node has no process at the moment
 	for _, pid := range pids {
@@ -50,7 +51,8 @@ func StrayCPUs(n *cluster.Node, want []int) string {
 	return ""
 }
 
-// InBox reports whether a process is in a node's PID namespace, unlike probes, which only share its cgroup.
+// InBox reports whether a process is in a node's PID namespace. That is true of the node's own processes, but not of
+// probes, which only share the node's cgroup.
 func InBox(n *cluster.Node, pid int) bool {
 	nodeNS, err1 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", n.InitPid()))
 	processNS, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))

@@ -16,7 +16,8 @@ import (
 var Probes atomic.Int64
 
 // WithProbeGroup calls f with a temporary empty cgroup. During a run, the cgroup is a child of the run's cgroup, which
-// the reaper removes if this process is killed. Without a run, the cgroup has a name that "brownout clean" recognises.
+// the cleanup process removes if this process is killed. Without a run, the cgroup has a name that "brownout clean"
+// recognises.
 func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error) error {
 	id := "probe" + strconv.FormatInt(Probes.Add(1), 10)
 	var g *cgroup.Group
@@ -41,7 +42,8 @@ func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error)
 }
 
 // Controller returns the host's cgroups, and checks that the named controller belongs to the given cgroup version. If
-// it does not, the error is a [fault.Unsupported] for the feature what, which suggests the provider other.
+// it does not, the error is a [fault.Unsupported] that names the feature in the parameter what, and suggests the
+// provider in the parameter other.
 func Controller(name string, version int, what, other string) (*cgroup.Host, error) {
 	h, err := cgroup.Discover()
 	if err != nil {

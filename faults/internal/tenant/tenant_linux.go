@@ -35,17 +35,17 @@ type Load struct {
 	Burn   int    // number of busy threads
 	Hold   int64  // bytes of memory to touch repeatedly
 	Grab   int64  // bytes of memory to allocate, as fast as possible, and keep
-	Churn  int64  // bytes of the file to read or write in a loop
-	Dirty  bool   // whether Churn writes
-	Sync   bool   // whether Churn fsyncs after each MiB
-	Pace   int64  // rate of Churn in bytes per second; 0 is unlimited
+	Churn  int64  // size in bytes of the file region that is read or written in a loop
+	Dirty  bool   // if true, the file loop writes instead of reading
+	Sync   bool   // if true, the file loop syncs the file after each MiB
+	Pace   int64  // rate of the file loop in bytes per second; 0 is unlimited
 	Fsyncs int64  // fsynced writes per second to the file
-	Block  int64  // bytes of each fsynced write
+	Block  int64  // size in bytes of each fsynced write
 	Many   int    // number of concurrent fsynced writes
-	UDP    string // destination of UDP datagrams
+	UDP    string // address to which UDP datagrams are sent
 	Bits   int64  // UDP rate in bits per second
-	Probe  bool   // allocate continuously and report stalls
-	Remain bool   // leave oom_score_adj alone; by default, the OOM killer picks this process first
+	Probe  bool   // if true, the process allocates memory continuously and reports stalls
+	Remain bool   // if true, oom_score_adj is left alone; otherwise the OOM killer picks this process first
 }
 
 func (a Load) args() []string {
@@ -61,8 +61,9 @@ func (a Load) args() []string {
 	}
 }
 
-// TenantMain is "brownout _tenant", which generates a [Load]. It starts when it reads a line from stdin, and exits when
-// stdin is closed or its parent dies. Its file is fd 3.
+// TenantMain implements the internal command "brownout _tenant", which generates a [Load]. It starts when it reads a
+// line from stdin, and exits when stdin is closed or its parent dies. The file for disk load is inherited as file
+// descriptor 3.
 func TenantMain(args []string) int {
 	var load Load
 	fs := flag.NewFlagSet("_tenant", flag.ContinueOnError)
@@ -166,7 +167,8 @@ func holdMemory(size int64) error {
 	}
 }
 
-// grabMemory allocates memory that it does not map, so the OOM killer does not count it against this process.
+// allocateUnmappedMemory allocates memory that it does not map, so that the OOM killer does not count the memory
+// against this process.
 func grabMemory(size int64) error {
 	fd, err := unix.MemfdCreate("grab", 0)
 	if err != nil {
@@ -183,10 +185,11 @@ func grabMemory(size int64) error {
 	select {}
 }
 
-// churnStep is the size in bytes of each read or write of churnFile.
+// fileLoopChunkSize is the size in bytes of each read or write of readOrWriteFileInLoop.
 const churnStep = 256 << 10
 
-// churnFile reads or writes the first a.Churn bytes of a file in an endless loop. It returns only on an error.
+// readOrWriteFileInLoop reads or writes the first [Load.Churn] bytes of a file in an endless loop. It returns only on
+// an error.
 func churnFile(f *os.File, a Load) error {
 	buf := make([]byte, churnStep)
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) // disable readahead
@@ -254,7 +257,8 @@ func sendDatagrams(to string, bits int64) error {
 	}
 }
 
-// A MemoryGap is an allocation stall that a load process reports, in nanoseconds of CLOCK_MONOTONIC.
+// A MemoryGap is an allocation stall that a load process reports. From and To are its start and end, in nanoseconds of
+// CLOCK_MONOTONIC.
 type MemoryGap struct{ From, To int64 }
 
 const (
@@ -265,13 +269,13 @@ const (
 	probeWarmupRounds = 30 // rounds after which all of the probe's code has run once
 )
 
-// probeMemory continuously faults in new pages and writes each stall to stdout as a [MemoryGap]. After its warm-up it
-// writes one gap of any length, to signal that it has started. While it waits for pages it stalls like any other
-// process in its cgroup.
+// reportMemoryStalls continuously faults in new pages and writes each stall to stdout as a [MemoryGap]. After its
+// warm-up it writes one record of any length, to signal that it has started. While it waits for pages it stalls like
+// any other process in its cgroup.
 //
-// The probe must wait only for those pages. Evicted code, the Go scheduler and the Go heap need memory too, and a wait
-// for them would fall outside the timed section. So the probe locks its own memory, and from then on it makes raw
-// system calls that bypass the scheduler, and allocates nothing.
+// The function must wait only for those pages. Evicted code, the Go scheduler and the Go heap need memory too, and a
+// wait for them would fall outside the timed section. The function therefore locks the process's memory, and from then
+// on it makes raw system calls that bypass the scheduler, and allocates nothing.
 func probeMemory() error {
 	runtime.LockOSThread()
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_ONFAULT); err != nil {
@@ -287,7 +291,8 @@ func probeMemory() error {
 		return err
 	}
 	var (
-		gaps     [64]MemoryGap // gaps not yet reported; a write to a pipe needs memory too, and may fail
+		// stalls that are not reported yet, since a write to a pipe needs memory too and may fail
+		gaps     [64]MemoryGap
 		n        int
 		ts       = new(unix.Timespec)
 		interval = &unix.Timespec{Nsec: int64(time.Millisecond)}
@@ -328,7 +333,7 @@ func probeMemory() error {
 //
 //go:nosplit
 func monotonicNanos(ts *unix.Timespec) int64 {
-	// this call cannot fail
+	// This system call cannot fail.
 	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_MONOTONIC, uintptr(unsafe.Pointer(ts)), 0)
 	return ts.Nano()
 }
@@ -350,7 +355,7 @@ func StartTenant(b *fault.Bench, g *cgroup.Group, a Load, ns *os.File, files ...
 	return StartHelper(b, g, a.args(), ns, files...)
 }
 
-// StartHelper is [StartTenant] for any subcommand of this binary.
+// StartHelper is like [StartTenant], but runs any subcommand of this binary.
 func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, files ...*os.File) (*Tenant, error) {
 	t := &Tenant{cmd: exec.Command(b.Exe, args...), done: make(chan struct{})}
 	t.cmd.Env = []string{undo.RunEnv + "=" + b.Cluster.Owner().String()}
@@ -370,7 +375,8 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 	started := make(chan error, 1)
 	go func() {
 		defer close(t.done)
-		startAndWait := func() error { // runs on one locked thread, because Pdeathsig kills the child when that thread exits
+		// This function must run on one locked thread, because Pdeathsig kills the child when that thread exits.
+		startAndWait := func() error {
 			err := t.cmd.Start()
 			w.Close()
 			started <- err
@@ -387,7 +393,7 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 			t.err = startAndWait()
 		}
 		select {
-		case started <- t.err: // the namespace could not be entered
+		case started <- t.err: // report the error if the namespace could not be entered
 		default:
 		}
 	}()
@@ -419,7 +425,8 @@ func (t *Tenant) Begin() error {
 // cgroup is deleted, which thaws it.
 const exitTimeout = 2 * time.Second
 
-// End kills the process and waits for its exit. After a timeout, it leaves the process to the removal of its cgroup.
+// End kills the process and waits for its exit. After a timeout it stops waiting, and the process exits when its cgroup
+// is removed.
 func (t *Tenant) End() {
 	t.stdin.Close()
 	_ = t.cmd.Process.Kill() // the process may have exited already
@@ -448,7 +455,7 @@ type loadGroups struct {
 	groups []*loadGroup // includes deleted cgroups, whose CPU time stays in the run's total
 }
 
-// LoadGroupsAt returns the registry of load cgroups for a bench, and creates it on first use.
+// LoadGroupsAt returns the registry of the load processes' cgroups that is stored in b, and creates it on first use.
 func LoadGroupsAt(b *fault.Bench) *loadGroups {
 	return fault.Keep(b, func(*fault.Bench) *loadGroups { return &loadGroups{} })
 }
@@ -463,7 +470,7 @@ type loadGroup struct {
 // NewGroup creates a cgroup for a load process. cpuList names the CPUs that the load competes for, and is "" if the
 // load is not CPU load.
 func (s *loadGroups) NewGroup(b *fault.Bench, cpuList string) (*cgroup.Group, error) {
-	// at the latest, it is removed with the run's cgroup
+	// The cgroup is removed together with the run's cgroup at the latest.
 	g, err := b.Cluster.Group().Child("t" + strconv.FormatInt(Probes.Add(1), 10))
 	if err != nil {
 		return nil, err
@@ -501,8 +508,8 @@ func (s *loadGroups) Count() int {
 	return len(s.groups)
 }
 
-// Used returns the total CPU time of unrelated load: the earlierGroups oldest cgroups, and every later cgroup that
-// competes for none of cpus.
+// Used returns the total CPU time of the load that is unrelated to a fault. That load is in the oldest cgroups, whose
+// number is earlierGroups, and in every later cgroup that competes for none of cpus.
 func (s *loadGroups) Used(cpus []int, earlierGroups int) (sum time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -552,7 +559,7 @@ func EndAll(ts []*Tenant) {
 	wg.Wait()
 }
 
-// A Helper monitors a process that causes a fault from its own cgroup.
+// A Helper monitors a helper process that causes a fault from its own cgroup.
 type Helper struct {
 	pid            int
 	done           <-chan struct{} // closed when the process has exited
@@ -598,8 +605,8 @@ func Idle(ts []*Tenant) string {
 	return ""
 }
 
-// writeAndFsyncAtRate writes and syncs a.Fsyncs blocks per second, or as many as the device allows. When it falls more
-// than a second behind, it skips the missed writes.
+// writeAndFsyncAtRate writes and syncs [Load.Fsyncs] blocks per second, or as many as the device allows. When it falls
+// more than a second behind, it skips the missed writes.
 func writeAndFsyncAtRate(f *os.File, a Load) error {
 	var writeCount atomic.Int64
 	began := time.Now()
