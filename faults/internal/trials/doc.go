@@ -1,3 +1,3 @@
-// Package trials changes one resource at a time, in the time slices of brownout whatif. It only makes the changes and
-// records them; they are verified afterwards from the telemetry.
+// Package trials runs the experiments of "brownout whatif", which speed up or slow down one resource at a time in short
+// time slices. The package only makes the changes and records them; they are verified afterwards from the telemetry.
 package trials

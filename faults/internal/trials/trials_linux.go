@@ -19,11 +19,11 @@ import (
 	"brownout/internal/sys/bpf"
 )
 
-// Delays that a slice adds to a resource. They are added after the resource's faults and limits have been lifted, so
-// its remaining latency is the host's own.
+// The delays that a time slice adds to a resource. They are added after the resource's faults and limits have been
+// removed, so its remaining latency is the host's own.
 const (
 	linkDelay    = 250 * time.Microsecond // well above the latency of the link emulator itself
-	minDiskDelay = 500 * time.Microsecond // minimum; a slower disk gets half of its fsync latency
+	minDiskDelay = 500 * time.Microsecond // the lower limit; a slow disk gets half of its fsync latency instead
 )
 
 // A sliceRunner runs the time slices of one experiment.
@@ -33,19 +33,19 @@ type sliceRunner struct {
 	slowdown    *bpf.Slowdown
 	slowdownErr error // the error from creating the CPU slowdown, if any
 
-	undo        []func(context.Context) error // functions that revert the current trial's changes, in the order of the changes
+	undo        []func(context.Context) error // functions that revert the current changes, in the order of the changes
 	data        run.SliceData
 	suspendedAt []string // the nodes and links on which faults are suspended
 }
 
-// Play runs all slices and undoes every change, even if ctx ends. A change that fails is recorded in its slice's event.
-// A change that cannot be undone ends the experiment with an error.
+// Play runs all time slices of a what-if experiment and reverts every change, even if ctx ends. A change that fails is
+// recorded in its slice's event. A change that cannot be reverted ends the experiment with an error.
 func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 	b, emit := nemesis.Parts(n)
 	p := &sliceRunner{b: b}
 	timeline := n.Line()
-	_ = b.Cluster.Switch().Prepare(ctx) // saves time in the first slice, which would report the same error
-	// The slowdown's timers run in the baseline slices too, so that their overhead cancels out.
+	_ = b.Cluster.Switch().Prepare(ctx) // preparing now saves time in the first slice, which also reports any error
+	// The timers of the CPU slowdown also run in the baseline slices, so that their overhead cancels out.
 	if p.slowdown, p.slowdownErr = bpf.NewSlowdown(nodeCPUs(b.Cluster), plan.CPUSlowdown); p.slowdownErr == nil {
 		defer p.slowdown.Close()
 	}
@@ -86,7 +86,8 @@ func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 	return nil
 }
 
-// relieve suspends the faults of a resource, and lifts the limits and delays that the scenario gives it.
+// removeFaultsAndLimits suspends the faults of a resource, and removes the limits and delays that the scenario gives
+// it.
 func (p *sliceRunner) relieve(ctx context.Context, r plan.Subject) error {
 	at := siteOf(r)
 	var removed time.Duration
@@ -140,7 +141,7 @@ func requestedDelay(f plan.Fault) time.Duration {
 	return 0
 }
 
-// delay slows a resource down.
+// slowDown adds latency to a disk or to network links, or slows down the nodes' CPUs.
 func (p *sliceRunner) delay(ctx context.Context, r plan.Subject) (err error) {
 	var inj fault.Injection
 	var add time.Duration
@@ -183,7 +184,7 @@ func diskDelay(ctx context.Context, nodes []*cluster.Node) (time.Duration, error
 	return add, nil
 }
 
-// restore undoes the changes of the current trial.
+// revertChanges reverts all changes that were made since the last baseline slice.
 func (p *sliceRunner) restore(ctx context.Context) (err error) {
 	for _, undo := range slices.Backward(p.undo) {
 		err = errors.Join(err, undo(context.WithoutCancel(ctx)))
