@@ -13,7 +13,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// A fileTrigger waits for a file operation in the node's slowfs.
+// A fileTrigger waits for a file operation in the node's fault-injecting file system, slowfs.
 type fileTrigger struct {
 	n       *cluster.Node
 	want    *plan.Trigger
@@ -32,7 +32,7 @@ func armFile(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func
 		return nil, err
 	}
 	if !fault.Hurried(ctx) {
-		t.before, _ = n.FileOps(ctx) // on error, Similar counts all calls as made after the trigger was armed
+		t.before, _ = n.FileOps(ctx) // after an error, Similar treats all calls as made after the trigger was armed
 	}
 	return t, nil
 }
@@ -50,12 +50,12 @@ func (t *fileTrigger) Similar(ctx context.Context) []string {
 	if fault.Hurried(ctx) {
 		return describeTooFew(t.matched, t.want.Nth)
 	}
-	now, _ := t.n.FileOps(ctx) // an unresponsive sandbox is reported elsewhere
+	now, _ := t.n.FileOps(ctx) // the error is ignored, because an unresponsive sandbox is reported elsewhere
 	return append(describeTooFew(t.matched, t.want.Nth), similarCalls(t.want, t.before, now)...)
 }
 
-// similarCalls describes the kinds of call in the counts now, with the most similar to want first. before holds the
-// counts from when the trigger was armed.
+// describeSimilarCalls describes the kinds of file operation that are counted in now, ordered by their similarity to
+// want, most similar first. before holds the counts from when the trigger was armed.
 func similarCalls(want *plan.Trigger, before, now []faultfs.Tally) (out []string) {
 	count := map[faultfs.Kind]int64{}
 	var kinds []faultfs.Kind

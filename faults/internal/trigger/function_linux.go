@@ -14,7 +14,8 @@ import (
 	"brownout/internal/sys/uprobe"
 )
 
-// maxFunctions bounds the number of functions that one name may match, because each takes 0.1 s to detach.
+// maxFunctions limits the number of functions that one name may match, because detaching the uprobe of each function
+// takes 0.1 s.
 const maxFunctions = 16
 
 // A functionTrigger stops the node's process at the entry of a function.
@@ -24,7 +25,7 @@ type functionTrigger struct {
 	programs    []*symbols.Program
 	names       []string
 	trap        *uprobe.Trap
-	faultPauses bool // true if the fault sends SIGSTOP itself, so that its heal resumes the process
+	faultPauses bool // true if the fault sends SIGSTOP itself, so that healing the fault resumes the process
 	calls       int
 }
 
@@ -44,7 +45,7 @@ func (ts *Triggers) prepareFunctions() error {
 func (ts *Triggers) programsOf(n *cluster.Node) []*symbols.Program {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	pids, _ := n.Pids() // no pids while the node is down
+	pids, _ := n.Pids() // there are no pids while the node is down
 	for _, pid := range pids {
 		for _, p := range ts.programs.Of(pid) {
 			if !slices.Contains(ts.programsByNode[n.Name()], p) {
@@ -104,7 +105,7 @@ func (t *functionTrigger) Similar(context.Context) []string {
 	return append([]string{t.names[0] + " exists, but was not called"}, t.similarFunctions()...)
 }
 
-// similarFunctions describes the other functions whose names are similar to the requested one, with the most similar
+// similarFunctions describes the other functions whose names are similar to the requested name, with the most similar
 // first.
 func (t *functionTrigger) similarFunctions() (out []string) {
 	type scored struct {

@@ -79,7 +79,7 @@ func (t *logTrigger) close() {
 	}
 }
 
-// scan reads the new lines, and reports whether the trigger fired.
+// scanNewLines reads the lines that were appended to the logs, and reports whether the trigger fired.
 func (t *logTrigger) scan(ctx context.Context, fire func(string)) bool {
 	for _, l := range t.logs {
 		for ctx.Err() == nil {
@@ -102,7 +102,7 @@ func (t *logTrigger) scan(ctx context.Context, fire func(string)) bool {
 	return false
 }
 
-// excerpt shortens a line to about maxExcerptBytes, and keeps the part just before the offset end.
+// excerpt shortens a line to about maxExcerptBytes, and keeps the part just before the byte offset given by end.
 func excerpt(line string, end int) string {
 	if from := end - maxExcerptBytes*3/4; len(line) > maxExcerptBytes && from > 0 {
 		line = "…" + line[from:]
@@ -170,7 +170,7 @@ func bestMatch(want, line string) (score float64, end int) {
 	return score, end
 }
 
-// tail returns the last [logTailBytes] bytes of a file and their offset. It returns "" if the file cannot be read.
+// readTail returns the last [logTailBytes] bytes of a file and their offset. It returns "" if the file cannot be read.
 func tail(path string) (text string, from int64) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -21,10 +21,10 @@ type Triggers struct {
 
 	mu             sync.Mutex
 	programs       symbols.Programs
-	programsByNode map[string][]*symbols.Program // by node name: the programs that the node has been seen to run
+	programsByNode map[string][]*symbols.Program // for each node name, the programs that the node has been seen to run
 }
 
-// New returns the triggers of a cluster.
+// New returns a Triggers for the nodes of cluster c.
 func New(c *cluster.Cluster) *Triggers {
 	return &Triggers{cluster: c, programsByNode: map[string][]*symbols.Program{}}
 }
@@ -63,7 +63,7 @@ func sortByScore[T any](events []T, score func(T) float64) {
 	slices.SortStableFunc(events, func(a, b T) int { return cmp.Compare(score(b), score(a)) })
 }
 
-// similarity returns the share of the bigrams of want that also occur in text, ignoring case.
+// similarity returns the fraction of the two-character substrings of want that also occur in text, ignoring case.
 func similarity(want, text string) float64 {
 	want = strings.ToLower(want)
 	text = strings.ToLower(text)
