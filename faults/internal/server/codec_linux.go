@@ -19,15 +19,15 @@ import (
 )
 
 func (b *Bench) injectCodec(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	if r, _ := codecOf(d); r == (kvserver.CodecRequest{}) {
+	if r, _ := codecRequestOf(d); r == (kvserver.CodecRequest{}) {
 		return nil, errors.New("codec.switch: set at least one of codec, bloat and fields")
 	}
-	return b.codecs.Inject(ctx, site.Nodes, d, codecOf)
+	return b.codecs.Inject(ctx, site.Nodes, d, codecRequestOf)
 }
 
 // codecRequestOf converts the parameters of codec.switch to a request for the target. The request may be empty, since a
 // severity profile can scale the parameters down to zero.
-func codecOf(d fault.Dose) (kvserver.CodecRequest, error) {
+func codecRequestOf(d fault.Dose) (kvserver.CodecRequest, error) {
 	r := kvserver.CodecRequest{
 		Codec: d.String("codec"), BloatBytes: int(d.Float("bloat_bytes")),
 		Fields: int(d.Float("fields")),
@@ -61,9 +61,9 @@ func (b *Bench) setCodec(ctx context.Context, node string, requests []kvserver.C
 // A codecMeter reads the nodes' write-ahead logs from their disks, and checks the encoding of the log entries and their
 // size per command. It sends a few writes itself, so that there are entries to read.
 type codecMeter struct {
-	b       *Bench
-	names   []string
-	request kvserver.CodecRequest
+	bench     *Bench
+	nodeNames []string
+	request   kvserver.CodecRequest
 
 	probe     *lockProbe
 	nodes     []*codecNode
@@ -73,20 +73,20 @@ type codecMeter struct {
 // A codecNode is the state that a codecMeter keeps for one node.
 type codecNode struct {
 	*cluster.Node
-	tail       *kvserver.LogTail
-	configured kvserver.Codec // the node's configured codec and its metrics at the baseline
-	atStart    kvserver.Codec // the node's codec metrics when the measurement began
-	stats      codecStats
+	tail         *kvserver.LogTail
+	configured   kvserver.Codec // the node's configured codec and its metrics at the baseline
+	startMetrics kvserver.Codec // the node's codec metrics when the measurement began
+	stats        codecStats
 }
 
 // codecStats summarizes the entries that were read from a node's log.
 type codecStats struct {
 	// the number of log entries in total, with the requested encoding and with the configured encoding
-	entries, asRequested, asConfigured int
-	commands, bytes                    int
-	requestedBytes                     int // size in bytes that the same commands would have in the requested encoding
-	configuredBytes                    int
-	codec                              string // name of the codec of the last entry
+	entries, requestedEntries, configuredEntries int
+	commands, bytes                              int
+	requestedBytes                               int // size in bytes that the same commands would have in the requested encoding
+	configuredBytes                              int
+	codec                                        string // name of the codec of the last entry
 }
 
 // Limits and tolerances of a codecMeter.
@@ -103,17 +103,17 @@ const (
 	minRequestedFraction = 0.9
 )
 
-func meterCodec(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	ask, err := codecOf(d)
-	return &codecMeter{b: b, names: site.Nodes, request: ask}, err
+func newCodecMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	ask, err := codecRequestOf(d)
+	return &codecMeter{bench: b, nodeNames: site.Nodes, request: ask}, err
 }
 
 func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
-	nodes, err := m.b.Nodes(m.names)
+	nodes, err := m.bench.Nodes(m.nodeNames)
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	m.probe = startLockProbe(m.b, nodes[0], m.b.Cluster.Nodes(), probeIntervals{writes: 25 * time.Millisecond})
+	m.probe = startLockProbe(m.bench, nodes[0], m.bench.Cluster.Nodes(), probeIntervals{writes: 25 * time.Millisecond})
 	for _, n := range nodes {
 		c := &codecNode{Node: n}
 		if c.configured, err = readCodecMetrics(ctx, n); err != nil {
@@ -138,7 +138,7 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 	for _, c := range m.nodes {
 		values["bytes"] = c.stats.perCommand(c.stats.bytes)
 		values["n"] = c.stats.commands
-		if c.stats.allAsRequested() {
+		if c.stats.allUseRequestedEncoding() {
 			return fault.Reading{}, fmt.Errorf("%s already uses the requested encoding: %s, %d bytes per command",
 				c.Name(), c.stats.codec, c.stats.perCommand(c.stats.bytes))
 		}
@@ -224,10 +224,10 @@ func (m *codecMeter) sampleEntries(c *codecNode) error {
 		s.configuredBytes += configuredSize
 		s.requestedBytes += requestedSize
 		if e.Codec == c.configured.Name && similarSize(e.Bytes, configuredSize) {
-			s.asConfigured++
+			s.configuredEntries++
 		}
 		if e.Codec == codec && similarSize(e.Bytes, requestedSize) {
-			s.asRequested++
+			s.requestedEntries++
 		}
 	}
 	return nil
@@ -239,13 +239,13 @@ func similarSize(a, b int) bool {
 
 func (l *codecStats) perCommand(bytes int) int { return bytes / max(l.commands, 1) }
 
-// allAsRequested reports whether all entries have the requested encoding.
-func (l *codecStats) allAsRequested() bool { return l.asRequested == l.entries }
+// allUseRequestedEncoding reports whether all entries have the requested encoding.
+func (l *codecStats) allUseRequestedEncoding() bool { return l.requestedEntries == l.entries }
 
 func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	readCtx, cancel := metricsContext(ctx)
 	defer cancel()
-	if ask, err := codecOf(d); err == nil && ask != m.request {
+	if ask, err := codecRequestOf(d); err == nil && ask != m.request {
 		// The parameters have changed, so the earlier samples no longer apply.
 		m.request = ask
 		m.measuring = false
@@ -255,7 +255,7 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		for _, c := range m.nodes {
 			err := c.tail.Next(func([]byte) {})
 			if err == nil {
-				c.atStart, err = readCodecMetrics(readCtx, c.Node)
+				c.startMetrics, err = readCodecMetrics(readCtx, c.Node)
 			}
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
@@ -279,7 +279,7 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		why, bad := c.judge(now, values)
+		why, bad := c.evaluate(now, values)
 		whys = append(whys, c.Name()+": "+why)
 		if c.stats.entries < minCodecEntries {
 			values = run.NotCalled.Mark(values)
@@ -294,13 +294,13 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 
 // evaluate adds a node's measurements to values and summarizes them in why. bad describes a deviation from the request,
 // and is "" if there is none.
-func (c *codecNode) judge(now kvserver.Codec, values map[string]any) (why, bad string) {
+func (c *codecNode) evaluate(now kvserver.Codec, values map[string]any) (why, bad string) {
 	s := &c.stats
 	got := s.perCommand(s.bytes)
 	want := s.perCommand(s.requestedBytes)
 	usual := s.perCommand(s.configuredBytes)
-	encode := codingTimePerCommand(now.Encode, c.atStart.Encode)
-	decode := codingTimePerCommand(now.Decode, c.atStart.Decode)
+	encode := codingTimePerCommand(now.Encode, c.startMetrics.Encode)
+	decode := codingTimePerCommand(now.Decode, c.startMetrics.Decode)
 	values["bytes"] = got
 	values["asked_bytes"] = want
 	values["usual_bytes"] = usual
@@ -312,8 +312,8 @@ func (c *codecNode) judge(now kvserver.Codec, values map[string]any) (why, bad s
 	switch {
 	case s.entries < minCodecEntries:
 		bad = fmt.Sprintf("only %d entries were appended to its log", s.entries)
-	case float64(s.asRequested) < minRequestedFraction*float64(s.entries):
-		bad = fmt.Sprintf("%d of %d entries have the requested %d bytes per command", s.asRequested, s.entries, want)
+	case float64(s.requestedEntries) < minRequestedFraction*float64(s.entries):
+		bad = fmt.Sprintf("%d of %d entries have the requested %d bytes per command", s.requestedEntries, s.entries, want)
 	}
 	return why, bad
 }
@@ -334,9 +334,9 @@ func (m *codecMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	for _, c := range m.nodes {
 		values["bytes"] = c.stats.perCommand(c.stats.bytes)
 		values["n"] = c.stats.commands
-		if c.stats.asConfigured < c.stats.entries-1 { // one entry may have been in flight during the heal
+		if c.stats.configuredEntries < c.stats.entries-1 { // one entry may have been in flight during the heal
 			return fault.No(values, "%s: only %d of %d entries use the configured encoding; %d bytes per command",
-				c.Name(), c.stats.asConfigured, c.stats.entries, c.stats.perCommand(c.stats.bytes))
+				c.Name(), c.stats.configuredEntries, c.stats.entries, c.stats.perCommand(c.stats.bytes))
 		}
 	}
 	return fault.Yes(values, "entries use the configured encoding, %d bytes per command (n=%d)", values["bytes"],

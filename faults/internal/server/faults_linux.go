@@ -19,17 +19,17 @@ type Bench struct {
 	codecs fault.Ledger[string, kvserver.CodecRequest]
 	Storms fault.Ledger[string, kvserver.StormRequest]
 	skews  fault.Ledger[string, kvserver.ClockRequest]
-	drifts map[string]drift // the accumulated clock drift of each node; guarded by the lock of skews
+	drifts map[string]clockDrift // the accumulated clock drift of each node; guarded by the lock of skews
 }
 
 // At returns the state of this package's faults that is stored in b, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
-	b := &Bench{Bench: base, drifts: map[string]drift{}}
+	b := &Bench{Bench: base, drifts: map[string]clockDrift{}}
 	b.locks.Apply = b.setLocks
 	b.codecs.Apply = b.setCodec
-	b.Storms.Apply = b.setStorm
+	b.Storms.Apply = b.setGCStorm
 	b.skews.Apply = fault.PerNode(base, b.setSkew)
 	for _, reapply := range []func(context.Context, string) error{
 		b.locks.Again, b.codecs.Again, b.skews.Again,
@@ -42,7 +42,7 @@ func newBench(base *fault.Bench) *Bench {
 
 // agentSource returns the provider named "agent" for a kind of fault that the target injects itself on request.
 func agentSource(kind string, inject fault.InjectFunc[Bench], bound fault.Check) []fault.Source[Bench] {
-	probe := func(b *Bench, ctx context.Context) error { return b.probeAdmin(ctx, kind) }
+	probe := func(b *Bench, ctx context.Context) error { return b.probeAdminSocket(ctx, kind) }
 	return []fault.Source[Bench]{fault.Via("agent", probe, inject, bound)}
 }
 
@@ -50,8 +50,8 @@ func agentSource(kind string, inject fault.InjectFunc[Bench], bound fault.Check)
 // calibration settings.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "lock.hold", Meter: meterHold,
-		Sources: agentSource("lock.hold", (*Bench).injectHold, nil),
+		Kind: "lock.hold", Meter: newLockHoldMeter,
+		Sources: agentSource("lock.hold", (*Bench).injectLockHold, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: 1500 * time.Millisecond, Leader: true,
 			Doses: append(fault.Times("add", 1, 2, 5, 20, 100),
@@ -60,18 +60,18 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "lock.convoy", Meter: meterConvoy,
-		Sources: agentSource("lock.convoy", (*Bench).injectConvoy, nil),
+		Kind: "lock.convoy", Meter: newLockConvoyMeter,
+		Sources: agentSource("lock.convoy", (*Bench).injectLockConvoy, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Leader: true, Print: printConvoy,
 			Doses: []fault.Dose{
-				convoyDose(5, 0), convoyDose(5, 3), convoyDose(10, 0), convoyDose(20, 1),
-				convoyDose(80, 0),
+				convoyParams(5, 0), convoyParams(5, 3), convoyParams(10, 0), convoyParams(20, 1),
+				convoyParams(80, 0),
 			},
 		},
 	},
 	{
-		Kind: "codec.switch", Meter: meterCodec,
+		Kind: "codec.switch", Meter: newCodecMeter,
 		Sources: agentSource("codec.switch", (*Bench).injectCodec, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: time.Second, Leader: true, Print: printCodec,
@@ -91,9 +91,9 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "clock.skew", Meter: meterSkew,
+		Kind: "clock.skew", Meter: newSkewMeter,
 		Sources: append(agentSource("clock.skew", (*Bench).injectSkew, nil),
-			fault.Via("vdso", (*Bench).probeWall, (*Bench).injectWall, fault.Valid(wallOf))),
+			fault.Via("vdso", (*Bench).probeExternalSkew, (*Bench).injectExternalSkew, fault.Valid(externalSkewOf))),
 		Trial: fault.Trial[Bench]{
 			Hold: time.Second, Print: printSkew,
 			Doses: append(fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000),
@@ -104,25 +104,25 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "gc.pause", Meter: meterGCPause,
-		Sources: append(agentSource("gc.pause", (*Bench).injectGCPause, nil), fault.By("emulated", emulateGCPause)),
+		Kind: "gc.pause", Meter: newGCPauseMeter,
+		Sources: append(agentSource("gc.pause", (*Bench).injectGCPause, nil), fault.By("emulated", newEmulatedGCPauseProvider)),
 		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},
 	},
 	{
-		Kind: "gc.storm", Meter: meterStorm,
-		Sources: agentSource("gc.storm", (*Bench).injectStorm, fault.Valid(StormOf)),
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: stormDoses(8, 16, 32, 64, 128), Print: printStorm},
+		Kind: "gc.storm", Meter: newGCStormMeter,
+		Sources: agentSource("gc.storm", (*Bench).injectGCStorm, fault.Valid(StormOf)),
+		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: gcStormCalibrationParams(8, 16, 32, 64, 128), Print: printGCStorm},
 	},
 })
 
-func stormDoses(mib ...int64) (out []fault.Dose) {
+func gcStormCalibrationParams(mib ...int64) (out []fault.Dose) {
 	for _, m := range mib {
 		out = append(out, fault.Dose{"heap_bytes": m << 20, "gogc": int64(10), "alloc_bytes_per_s": m << 20})
 	}
 	return out
 }
 
-func convoyDose(millis, contenders int64) fault.Dose {
+func convoyParams(millis, contenders int64) fault.Dose {
 	return fault.Dose{
 		"hold_ns": millis * int64(time.Millisecond), "period_ns": int64(100 * time.Millisecond),
 		"contenders": contenders,
@@ -144,7 +144,7 @@ func printCodec(r *fault.Row, _, v fault.Dose) {
 }
 
 func printSkew(r *fault.Row, d, v fault.Dose) {
-	ask, _ := skewOf(d) // d was injected, so it is valid
+	ask, _ := skewRequestOf(d) // d was injected, so it is valid
 	if ask.Rate == 0 {
 		r.Compare(float64(clock.Signed(d)), v.Float("off_ns"), fault.Nanos)
 		return
@@ -154,4 +154,4 @@ func printSkew(r *fault.Row, d, v fault.Dose) {
 	r.ErrorPct = fault.Off(v.Float("percent"), 100*ask.Rate)
 }
 
-var printStorm = fault.Prints("heap_bytes", "heap_bytes", fault.Unit("MiB", 1<<20))
+var printGCStorm = fault.Prints("heap_bytes", "heap_bytes", fault.Unit("MiB", 1<<20))

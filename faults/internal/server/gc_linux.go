@@ -15,9 +15,9 @@ import (
 	"brownout/internal/plan"
 )
 
-// probeAdmin checks that the target has an admin socket that serves the endpoint for a kind of fault. Faults that only
+// probeAdminSocket checks that the target has an admin socket that serves the endpoint for a kind of fault. Faults that only
 // the target itself can inject need that endpoint.
-func (b *Bench) probeAdmin(ctx context.Context, kind string) error {
+func (b *Bench) probeAdminSocket(ctx context.Context, kind string) error {
 	if b.Bench == nil {
 		return nil
 	}
@@ -88,8 +88,10 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 		})
 }
 
-func emulateGCPause(b *Bench) fault.Provider { return process.NewGCEmulation(process.At(b.Bench)) }
+func newEmulatedGCPauseProvider(b *Bench) fault.Provider {
+	return process.NewGCEmulation(process.At(b.Bench))
+}
 
-func meterGCPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newGCPauseMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return process.NewPauseMeter(process.At(b.Bench), site, d, true)
 }

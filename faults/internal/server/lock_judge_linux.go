@@ -20,23 +20,23 @@ const (
 	holdHighAbsTolerance = time.Millisecond
 	waitLowRelTolerance  = 0.25
 	waitLowAbsTolerance  = 150 * time.Microsecond
-	maxWaitHolds         = 4 // latency may rise by this many hold times, plus maxWaitSlack
+	maxWaitHoldTimes     = 4 // latency may rise by this many hold times, plus maxWaitSlack
 	maxWaitSlack         = 30 * time.Millisecond
 	saturationThreshold  = 0.8 // a lock that is held for more than this fraction of the time is saturated
 )
 
 // A holdEvaluator is the [lockEvaluator] of lock.hold, a fault that makes requests hold a lock for longer.
-type holdJudge struct{ request kvserver.LockHold }
+type holdEvaluator struct{ request kvserver.LockHold }
 
-func meterHold(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	r, err := holdOf(d)
+func newLockHoldMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	r, err := holdRequestOf(d)
 	if err != nil {
 		return nil, err
 	}
-	return newLockMeter(b, site, probeIntervals{15 * time.Millisecond, 15 * time.Millisecond}, holdJudge{r.Holds[0]})
+	return newLockMeter(b, site, probeIntervals{15 * time.Millisecond, 15 * time.Millisecond}, holdEvaluator{r.Holds[0]})
 }
 
-func (j holdJudge) judge(baseline, current lockSample, values map[string]any) (why, bad string) {
+func (j holdEvaluator) evaluate(baseline, current lockSample, values map[string]any) (why, bad string) {
 	var whys, bads []string
 	for _, side := range []struct {
 		which, requests   string
@@ -62,12 +62,12 @@ func (j holdJudge) judge(baseline, current lockSample, values map[string]any) (w
 			fault.Short(time.Duration(float64(j.request.AddNS)*j.request.Share/100)), side.now.Count))
 		busy := float64(side.now.SumNS) / float64(current.duration*time.Duration(max(current.locks.Shards, 1)))
 		saturated := current.duration > 0 && busy > saturationThreshold &&
-			addedLatency > maxWaitHolds*time.Duration(j.request.AddNS)
+			addedLatency > maxWaitHoldTimes*time.Duration(j.request.AddNS)
 		if saturated {
 			whys = append(whys, fmt.Sprintf("the lock is saturated: it is held %.0f%% of the time, "+
 				"and requests queue for it", 100*min(busy, 1)))
 		}
-		if b := j.compare(addedLatency, addedHold, len(side.current), saturated); b != "" {
+		if b := j.describeDeviation(addedLatency, addedHold, len(side.current), saturated); b != "" {
 			bads = append(bads, side.requests+"s: "+b)
 		}
 	}
@@ -77,10 +77,10 @@ func (j holdJudge) judge(baseline, current lockSample, values map[string]any) (w
 // describeDeviation describes how the added latency and hold time of n requests deviate from the requested values, or
 // returns "". A saturated lock has no upper limit on latency, since the fault specifies only the hold time and not the
 // length of the queue.
-func (j holdJudge) compare(addedLatency, addedHold time.Duration, n int, saturated bool) string {
+func (j holdEvaluator) describeDeviation(addedLatency, addedHold time.Duration, n int, saturated bool) string {
 	add := time.Duration(j.request.AddNS)
 	wait := fault.Tolerance(add, waitLowRelTolerance, waitLowAbsTolerance)
-	maxLatency := maxWaitHolds*add + maxWaitSlack
+	maxLatency := maxWaitHoldTimes*add + maxWaitSlack
 	want := time.Duration(float64(add) * j.request.Share / 100)
 	lowTol := fault.Tolerance(want, holdLowRelTolerance, holdLowAbsTolerance)
 	highTol := fault.Tolerance(want, holdHighRelTolerance, holdHighAbsTolerance)
@@ -99,9 +99,9 @@ func (j holdJudge) compare(addedLatency, addedHold time.Duration, n int, saturat
 }
 
 // cycleTime returns twice the added hold time, since a request may have to wait for the previous holder of the lock.
-func (j holdJudge) cycleTime() time.Duration { return 2 * time.Duration(j.request.AddNS) }
+func (j holdEvaluator) cycleTime() time.Duration { return 2 * time.Duration(j.request.AddNS) }
 
-func (j holdJudge) checkHealed(baseline, current lockSample) string {
+func (j holdEvaluator) checkHealed(baseline, current lockSample) string {
 	add := time.Duration(j.request.AddNS)
 	limit := max(add/2, 5*time.Millisecond)
 	addedHold := meanLatency(current.locks.ApplyHold) - meanLatency(baseline.locks.ApplyHold)
@@ -122,13 +122,13 @@ func (j holdJudge) checkHealed(baseline, current lockSample) string {
 
 // probeInterval returns the time between two probe writes. It is short enough that most long lock convoys get a write
 // in their first half.
-func (j convoyJudge) probeInterval() time.Duration {
+func (j convoyEvaluator) probeInterval() time.Duration {
 	return min(max(time.Duration(j.request.HoldNS*(1+j.request.Contenders))/5, 3*time.Millisecond), 10*time.Millisecond)
 }
 
 // minBlockedWrites returns how many writes must have been blocked in the given number of periods: half of the writes
 // that are expected to arrive in the first half of a lock convoy.
-func (j convoyJudge) minBlockedWrites(typical, want time.Duration, rounds int) int {
+func (j convoyEvaluator) minBlockedWrites(typical, want time.Duration, rounds int) int {
 	hitRate := min(1, float64(want/2)/float64(typical+j.probeInterval()))
 	return max(1, int(hitRate*float64(rounds-1)/2))
 }
@@ -139,35 +139,35 @@ const (
 	convoyLowAbsTolerance  = 4 * time.Millisecond
 	convoyHighRelTolerance = 0.4
 	convoyHighAbsTolerance = 20 * time.Millisecond
-	minLongConvoy          = 10 * time.Millisecond
+	minLongConvoyTime      = 10 * time.Millisecond
 	// wait for the apply lock per period that is normal without a lock convoy
 	maxHealthyApplyWait = 200 * time.Microsecond
 )
 
 // A convoyEvaluator is the [lockEvaluator] of lock.convoy, a fault in which several tasks periodically take a lock one
 // after another.
-type convoyJudge struct{ request kvserver.LockConvoy }
+type convoyEvaluator struct{ request kvserver.LockConvoy }
 
-func meterConvoy(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	r, err := convoyOf(d)
+func newLockConvoyMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	r, err := convoyRequestOf(d)
 	if err != nil {
 		return nil, err
 	}
-	j := convoyJudge{r.Convoys[0]}
+	j := convoyEvaluator{r.Convoys[0]}
 	return newLockMeter(b, site, probeIntervals{j.probeInterval(), 20 * time.Millisecond}, j)
 }
 
 // blockTime returns how long the tasks of one lock convoy together keep the node from applying writes.
-func (j convoyJudge) blockTime(l kvserver.Locks) time.Duration {
+func (j convoyEvaluator) blockTime(l kvserver.Locks) time.Duration {
 	return time.Duration(j.request.HoldNS*(1+j.request.Contenders)) / time.Duration(max(l.Shards, 1))
 }
 
-func (j convoyJudge) judge(baseline, current lockSample, values map[string]any) (why, bad string) {
+func (j convoyEvaluator) evaluate(baseline, current lockSample, values map[string]any) (why, bad string) {
 	want := j.blockTime(current.locks)
 	rounds := int(current.duration/time.Duration(j.request.PeriodNS)) + 1
 	typical := stats.Quantile(baseline.writes, 0.5)
 	blocked := fault.Stalls(current.writes, typical, want, rounds)
-	got := stats.Quantile(blocked, 0.5) + j.missedTime(typical, want)
+	got := stats.Quantile(blocked, 0.5) + j.timeBeforeFirstWrite(typical, want)
 	// applyWait is the total added wait for the apply lock, per period. It is at most the time for which the tasks hold
 	// the lock.
 	applyWait := time.Duration(current.locks.ApplyWait.SumNS-meanLatency(baseline.locks.ApplyWait).Nanoseconds()*current.locks.ApplyWait.Count) / time.Duration(rounds)
@@ -185,7 +185,7 @@ func (j convoyJudge) judge(baseline, current lockSample, values map[string]any) 
 	// The probe's writes wait for nearly all of a long lock convoy. On a busy host a client's latency includes other
 	// waits, but the target's metrics do not, so the metrics can detect a convoy of half the requested length.
 	minApplyWait := want / 2
-	if want < minLongConvoy {
+	if want < minLongConvoyTime {
 		minApplyWait = want / 3
 	}
 	if shards := time.Duration(current.locks.Shards); shards > 1 {
@@ -212,13 +212,13 @@ func (j convoyJudge) judge(baseline, current lockSample, values map[string]any) 
 // timeBeforeFirstWrite estimates how much of a lock convoy has passed before a probe write arrives. That is half of the
 // time between two writes, since the convoy can begin at any moment between them. The result is capped, because a
 // convoy that is short compared with that time cannot be measured by its length.
-func (j convoyJudge) missedTime(typical, want time.Duration) time.Duration {
+func (j convoyEvaluator) timeBeforeFirstWrite(typical, want time.Duration) time.Duration {
 	return min(typical+j.probeInterval(), want/2) / 2
 }
 
-func (j convoyJudge) cycleTime() time.Duration { return time.Duration(j.request.PeriodNS) }
+func (j convoyEvaluator) cycleTime() time.Duration { return time.Duration(j.request.PeriodNS) }
 
-func (j convoyJudge) checkHealed(baseline, current lockSample) string {
+func (j convoyEvaluator) checkHealed(baseline, current lockSample) string {
 	want := j.blockTime(current.locks)
 	typical := stats.Quantile(baseline.writes, 0.5)
 	rounds := int(current.duration/time.Duration(j.request.PeriodNS)) + 1

@@ -11,7 +11,7 @@ import (
 
 // TestLockFaultIsVerifiedOnlyIfLatencyAndLockMetricsBothMatch checks that both the client's latency and the target's
 // lock metrics must match the request.
-func TestLockJudgesNeedBothLatencyAndMetrics(t *testing.T) {
+func TestLockFaultIsVerifiedOnlyIfLatencyAndLockMetricsBothMatch(t *testing.T) {
 	const ms = time.Millisecond
 	repeat := func(n int, d time.Duration) (out []time.Duration) {
 		for range n {
@@ -22,14 +22,14 @@ func TestLockJudgesNeedBothLatencyAndMetrics(t *testing.T) {
 	metric := func(n int64, each time.Duration) kvserver.Latency {
 		return kvserver.Latency{Count: n, SumNS: n * int64(each)}
 	}
-	hold := func(share float64) lockJudge {
-		return holdJudge{kvserver.LockHold{AddNS: int64(10 * ms), Which: "apply", Share: share}}
+	hold := func(share float64) lockEvaluator {
+		return holdEvaluator{kvserver.LockHold{AddNS: int64(10 * ms), Which: "apply", Share: share}}
 	}
-	convoy := convoyJudge{kvserver.LockConvoy{HoldNS: int64(10 * ms), PeriodNS: int64(100 * ms), Contenders: 2}}
+	convoy := convoyEvaluator{kvserver.LockConvoy{HoldNS: int64(10 * ms), PeriodNS: int64(100 * ms), Contenders: 2}}
 	baseline := lockSample{writes: repeat(50, 2*ms), locks: kvserver.Locks{ApplyHold: metric(50, ms/10)}}
 	for _, tt := range []struct {
 		name    string
-		judge   lockJudge
+		judge   lockEvaluator
 		current lockSample
 		want    string // part of the expected deviation; "" if the fault must be verified
 	}{
@@ -117,14 +117,14 @@ func TestLockJudgesNeedBothLatencyAndMetrics(t *testing.T) {
 			locks: kvserver.Locks{Shards: 4, ApplyWait: metric(100, ms)},
 		}, ""},
 	} {
-		why, bad := tt.judge.judge(baseline, tt.current, map[string]any{})
+		why, bad := tt.judge.evaluate(baseline, tt.current, map[string]any{})
 		if (bad == "") != (tt.want == "") || !strings.Contains(bad, tt.want) {
 			t.Errorf("%s: %q (%s), want %q", tt.name, bad, why, tt.want)
 		}
 	}
 	for _, tt := range []struct {
 		name    string
-		judge   lockJudge
+		judge   lockEvaluator
 		current lockSample
 		want    bool
 	}{
@@ -147,8 +147,8 @@ func TestLockJudgesNeedBothLatencyAndMetrics(t *testing.T) {
 	}
 }
 
-// TestLockMetricsSinceHandlesRestart checks the metrics of a restarted node, whose counters begin at 0.
-func TestLockMetricsSinceHandlesRestart(t *testing.T) {
+// TestLockMetricsDeltaHandlesCountersResetByRestart checks the metrics of a restarted node, whose counters begin at 0.
+func TestLockMetricsDeltaHandlesCountersResetByRestart(t *testing.T) {
 	was := kvserver.Locks{ApplyHold: kvserver.Latency{Count: 100, SumNS: 1000}, ReadWait: kvserver.Latency{Count: 5, SumNS: 50}}
 	now := kvserver.Locks{ApplyHold: kvserver.Latency{Count: 7, SumNS: 70}, ReadWait: kvserver.Latency{Count: 8, SumNS: 110}}
 	got := lockMetricsSince(now, was)
@@ -159,12 +159,12 @@ func TestLockMetricsSinceHandlesRestart(t *testing.T) {
 
 // TestLockConvoyLengthIsEstimatedFromWritesThatArriveMidway checks that the estimate is right although probe writes
 // arrive at any moment of a convoy.
-func TestConvoyJudgeEstimatesFullLength(t *testing.T) {
+func TestLockConvoyLengthIsEstimatedFromWritesThatArriveMidway(t *testing.T) {
 	const ms, rounds = time.Millisecond, 1000
 	for _, want := range []time.Duration{5 * ms, 10 * ms, 80 * ms} {
 		usual, now, rng := ms/2, time.Duration(0), rand.New(rand.NewPCG(1, 2))
 		var took []time.Duration
-		j := convoyJudge{kvserver.LockConvoy{HoldNS: int64(want), PeriodNS: int64(150 * ms)}}
+		j := convoyEvaluator{kvserver.LockConvoy{HoldNS: int64(want), PeriodNS: int64(150 * ms)}}
 		for r := range rounds {
 			now = time.Duration(r)*150*ms + time.Duration(rng.Int64N(int64(20*ms)))
 			begin := time.Duration(r)*150*ms + 40*ms
@@ -179,7 +179,7 @@ func TestConvoyJudgeEstimatesFullLength(t *testing.T) {
 			}
 		}
 		values := map[string]any{}
-		_, bad := j.judge(lockSample{writes: []time.Duration{usual}},
+		_, bad := j.evaluate(lockSample{writes: []time.Duration{usual}},
 			lockSample{
 				writes: took, duration: (rounds - 1) * 150 * ms,
 				locks: kvserver.Locks{ApplyWait: kvserver.Latency{Count: rounds, SumNS: rounds * int64(want)}},

@@ -10,16 +10,16 @@ import (
 	"brownout/kvserver"
 )
 
-func (b *Bench) injectHold(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return b.locks.Inject(ctx, site.Nodes, d, holdOf)
+func (b *Bench) injectLockHold(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return b.locks.Inject(ctx, site.Nodes, d, holdRequestOf)
 }
 
-func (b *Bench) injectConvoy(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return b.locks.Inject(ctx, site.Nodes, d, convoyOf)
+func (b *Bench) injectLockConvoy(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return b.locks.Inject(ctx, site.Nodes, d, convoyRequestOf)
 }
 
 // holdRequestOf converts the parameters of lock.hold to a request for the target.
-func holdOf(d fault.Dose) (kvserver.LockRequest, error) {
+func holdRequestOf(d fault.Dose) (kvserver.LockRequest, error) {
 	h := kvserver.LockHold{AddNS: int64(d.Duration("add")), Which: d.String("which"), Share: 100, Busy: d.Bool("busy")}
 	if h.Which == "" {
 		h.Which = "apply"
@@ -35,7 +35,7 @@ func holdOf(d fault.Dose) (kvserver.LockRequest, error) {
 }
 
 // convoyRequestOf converts the parameters of lock.convoy to a request for the target.
-func convoyOf(d fault.Dose) (kvserver.LockRequest, error) {
+func convoyRequestOf(d fault.Dose) (kvserver.LockRequest, error) {
 	c := kvserver.LockConvoy{
 		HoldNS: int64(d.Duration("hold")), PeriodNS: int64(d.Duration("period")),
 		Contenders: int64(d.Float("contenders")), Busy: d.Bool("busy"),

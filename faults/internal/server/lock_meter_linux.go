@@ -20,16 +20,16 @@ import (
 // A lockMeter measures lock contention by a probe client's latency and by the target's lock metrics. Both must agree,
 // because latency has many causes and metrics can be wrong. For the load that the meter adds, see [probeIntervals].
 type lockMeter struct {
-	b         *Bench
-	names     []string
+	bench     *Bench
+	nodeNames []string
 	intervals probeIntervals
-	judge     lockJudge
+	evaluator lockEvaluator
 
 	nodes        []*cluster.Node
 	probes       []*lockProbe
 	baseline     []lockSample
 	startMetrics []kvserver.Locks // each node's lock metrics when Measure began
-	begun        time.Time
+	measureStart time.Time
 	startCounts  []int // how often each node had been started when Measure began
 
 	watchPeriod fault.WatchPeriod // tracks since when Undone has been called regularly
@@ -44,8 +44,8 @@ type lockSample struct {
 
 // A lockEvaluator compares a sample with the node's baseline, during a lock fault and after its heal. Its methods
 // describe a deviation from the expected state in bad, which is "" if there is none.
-type lockJudge interface {
-	judge(baseline, current lockSample, values map[string]any) (why, bad string)
+type lockEvaluator interface {
+	evaluate(baseline, current lockSample, values map[string]any) (why, bad string)
 	checkHealed(baseline, current lockSample) (bad string)
 	// cycleTime returns the time within which the fault slows down at least one request.
 	cycleTime() time.Duration
@@ -60,16 +60,16 @@ const (
 	minLockCycles = 4
 )
 
-func newLockMeter(b *Bench, site fault.Site, pause probeIntervals, j lockJudge) (fault.Meter, error) {
-	return &lockMeter{b: b, names: site.Nodes, intervals: pause, judge: j}, nil
+func newLockMeter(b *Bench, site fault.Site, intervals probeIntervals, j lockEvaluator) (fault.Meter, error) {
+	return &lockMeter{bench: b, nodeNames: site.Nodes, intervals: intervals, evaluator: j}, nil
 }
 
 func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
-	if m.nodes, err = m.b.Nodes(m.names); err != nil {
+	if m.nodes, err = m.bench.Nodes(m.nodeNames); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.nodes {
-		m.probes = append(m.probes, startLockProbe(m.b, n, n.Peers(), m.intervals))
+		m.probes = append(m.probes, startLockProbe(m.bench, n, n.Peers(), m.intervals))
 	}
 	from, locks, err := m.readLockMetrics(ctx)
 	for end := time.Now().Add(lockBaselineDuration); err == nil; {
@@ -128,7 +128,7 @@ func (m *lockMeter) sampleSince(ctx context.Context, from time.Time, was []kvser
 		var rerr, werr error
 		l.reads, rerr = p.latencies(&p.reads, from, to)
 		l.writes, werr = p.latencies(&p.writes, from, to)
-		if errors.Join(rerr, werr) != nil && m.begun.IsZero() && to.Sub(from) > 2*lockBaselineDuration {
+		if errors.Join(rerr, werr) != nil && m.measureStart.IsZero() && to.Sub(from) > 2*lockBaselineDuration {
 			return nil, fmt.Errorf("probe %s: %w", p.nodeAddr, errors.Join(rerr, werr))
 		}
 	}
@@ -163,19 +163,19 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	readCtx, cancel := metricsContext(ctx)
 	defer cancel()
 	// Start over after a restart, which resets the node's metrics.
-	if lives := admin.LivesOf(m.nodes); m.begun.IsZero() || !slices.Equal(lives, m.startCounts) {
+	if startCounts := admin.LivesOf(m.nodes); m.measureStart.IsZero() || !slices.Equal(startCounts, m.startCounts) {
 		at, metrics, err := m.readLockMetrics(readCtx)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		m.begun = at
+		m.measureStart = at
 		m.startMetrics = metrics
-		m.startCounts = lives
+		m.startCounts = startCounts
 	}
 	<-ctx.Done()
 	readCtx, cancel = metricsContext(ctx)
 	defer cancel()
-	all, err := m.sampleSince(readCtx, m.begun, m.startMetrics)
+	all, err := m.sampleSince(readCtx, m.measureStart, m.startMetrics)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
@@ -185,18 +185,18 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	values := map[string]any{}
 	var whys, bad []string
 	// A measurement that is shorter than this can verify the fault, but is no evidence against it.
-	needs := minLockCycles * m.judge.cycleTime()
+	minDuration := minLockCycles * m.evaluator.cycleTime()
 	for i, n := range m.nodes {
-		why, wrong := m.judge.judge(m.baseline[i], all[i], values)
+		why, wrong := m.evaluator.evaluate(m.baseline[i], all[i], values)
 		whys = append(whys, n.Name()+": "+why)
 		if wrong != "" {
 			bad = append(bad, n.Name()+": "+wrong)
 		}
 	}
 	why := strings.Join(whys, "; ")
-	if bad != nil && all[0].duration < needs {
+	if bad != nil && all[0].duration < minDuration {
 		var found fault.Findings
-		found.TooFew(needs+time.Second, "%s in only %s", strings.Join(bad, "; "), fault.Short(all[0].duration))
+		found.TooFew(minDuration+time.Second, "%s in only %s", strings.Join(bad, "; "), fault.Short(all[0].duration))
 		return found.Answer(values, why)
 	}
 	return fault.Judge(values, why, bad)
@@ -208,7 +208,7 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var all []lockSample
-	if j, ok := m.judge.(convoyJudge); ok { // with a long period, a short check could fall between two lock convoys
+	if j, ok := m.evaluator.(convoyEvaluator); ok { // with a long period, a short check could fall between two lock convoys
 		fault.Sleep(ctx, min(j.cycleTime(), fault.RelapseWithin)-lockHealCheckDuration)
 	}
 	tooFew := false
@@ -230,7 +230,7 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		values["n"] = len(all[i].writes)
 		bad := "no write or no read completed"
 		if len(all[i].writes) > 0 && len(all[i].reads) > 0 {
-			bad = m.judge.checkHealed(m.baseline[i], all[i])
+			bad = m.evaluator.checkHealed(m.baseline[i], all[i])
 		}
 		if bad != "" {
 			return fault.Reading{Values: values}, fault.Answer{Why: n.Name() + ": " + bad}, nil
@@ -257,7 +257,7 @@ const maxUnseenConvoys = 5
 
 // Undone returns a reason if a lock.convoy no longer blocks writes periodically, and "" otherwise.
 func (m *lockMeter) Undone(context.Context, fault.Dose) string {
-	j, ok := m.judge.(convoyJudge)
+	j, ok := m.evaluator.(convoyEvaluator)
 	if !ok {
 		return "" // for lock.hold, the mean hold time shows whether the fault was reverted
 	}

@@ -24,7 +24,7 @@ import (
 // complete once that node can serve it, so the probe measures anything that blocks that node from applying writes or
 // serving reads.
 type lockProbe struct {
-	c        *cluster.Cluster
+	cluster  *cluster.Cluster
 	nodeAddr string   // client address of the probed node
 	allAddrs []string // client addresses of all nodes that may be the leader
 	key      string
@@ -38,7 +38,7 @@ type lockProbe struct {
 
 // A requestLog records a sequence of requests of one kind.
 type requestLog struct {
-	done         []timedRequest
+	completed    []timedRequest
 	pendingSince time.Time // start of the request in progress; zero if there is none
 }
 
@@ -70,7 +70,7 @@ type probeIntervals struct{ writes, reads time.Duration }
 func startLockProbe(b *Bench, n *cluster.Node, nodes []*cluster.Node, pause probeIntervals) *lockProbe {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &lockProbe{
-		c: b.Cluster, nodeAddr: b.ClientAddr(n), key: fmt.Sprintf("brownout:probe:%d", lastProbeID.Add(1)),
+		cluster: b.Cluster, nodeAddr: b.ClientAddr(n), key: fmt.Sprintf("brownout:probe:%d", lastProbeID.Add(1)),
 		cancel: cancel,
 	}
 	for _, n := range nodes {
@@ -116,12 +116,12 @@ func (p *lockProbe) keepReading(ctx context.Context, pause time.Duration) error 
 		return err
 	}
 	defer c.Close()
-	if _, err := c.do("READONLY"); err != nil {
+	if _, err := c.call("READONLY"); err != nil {
 		return err
 	}
 	for {
 		p.beginRequest(&p.reads)
-		if _, err := c.do("GET", p.key); err != nil {
+		if _, err := c.call("GET", p.key); err != nil {
 			return err
 		}
 		p.endRequest(&p.reads)
@@ -142,24 +142,24 @@ func (p *lockProbe) keepWriting(ctx context.Context, pause time.Duration) error 
 		return err
 	}
 	defer local.Close()
-	if _, err := local.do("READONLY"); err != nil {
+	if _, err := local.call("READONLY"); err != nil {
 		return err
 	}
 	for n := time.Now().UnixNano(); ; n += 2 {
 		p.beginRequest(&p.writes)
-		if _, err := leader.do("SET", p.key, strconv.FormatInt(n, 10)); err != nil {
+		if _, err := leader.call("SET", p.key, strconv.FormatInt(n, 10)); err != nil {
 			return err
 		}
 		if leader.addr != p.nodeAddr {
 			// A follower learns that an entry is committed only with the next entry.
-			if _, err := leader.do("SET", p.key, strconv.FormatInt(n+1, 10)); err != nil {
+			if _, err := leader.call("SET", p.key, strconv.FormatInt(n+1, 10)); err != nil {
 				return err
 			}
 			for got, tries := int64(0), 0; got < n; tries++ {
 				if tries > maxImmediatePolls && !fault.Sleep(ctx, followerPollInterval) { // the follower is blocked from applying
 					return ctx.Err()
 				}
-				text, err := local.do("GET", p.key)
+				text, err := local.call("GET", p.key)
 				if err != nil {
 					return err
 				}
@@ -182,7 +182,7 @@ func (p *lockProbe) dialLeader(ctx context.Context) (*respConn, error) {
 			if c, err = p.dial(ctx, addr); err != nil {
 				break
 			}
-			if _, err = c.do("DEL", p.key); err == nil {
+			if _, err = c.call("DEL", p.key); err == nil {
 				return c, nil
 			}
 			c.Close()
@@ -205,10 +205,10 @@ func (p *lockProbe) beginRequest(s *requestLog) {
 func (p *lockProbe) endRequest(s *requestLog) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(s.done) == maxLoggedRequests {
-		s.done = append(s.done[:0], s.done[maxLoggedRequests/2:]...)
+	if len(s.completed) == maxLoggedRequests {
+		s.completed = append(s.completed[:0], s.completed[maxLoggedRequests/2:]...)
 	}
-	s.done = append(s.done, timedRequest{s.pendingSince, time.Since(s.pendingSince)})
+	s.completed = append(s.completed, timedRequest{s.pendingSince, time.Since(s.pendingSince)})
 	s.pendingSince = time.Time{}
 }
 
@@ -218,7 +218,7 @@ func (p *lockProbe) endRequest(s *requestLog) {
 func (p *lockProbe) latencies(s *requestLog, from, to time.Time) (ds []time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, a := range s.done {
+	for _, a := range s.completed {
 		if !a.start.Before(from) && a.start.Before(to) {
 			ds = append(ds, a.latency)
 		}
@@ -235,32 +235,32 @@ func (p *lockProbe) latencies(s *requestLog, from, to time.Time) (ds []time.Dura
 // A respConn is a connection that speaks the Redis protocol (RESP). It is closed when the context passed to dial ends.
 type respConn struct {
 	net.Conn
-	addr string
-	in   *bufio.Reader
-	out  []byte
-	stop func() bool
+	addr              string
+	in                *bufio.Reader
+	out               []byte
+	stopCloseOnCancel func() bool
 }
 
 func (p *lockProbe) dial(ctx context.Context, addr string) (*respConn, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, liveness.DialWithin)
 	defer cancel()
-	c, err := p.c.DialNode(dialCtx, addr)
+	c, err := p.cluster.DialNode(dialCtx, addr)
 	if err != nil {
 		return nil, err
 	}
 	return &respConn{
 		Conn: c, addr: addr, in: bufio.NewReader(c),
-		stop: context.AfterFunc(ctx, func() { c.Close() }),
+		stopCloseOnCancel: context.AfterFunc(ctx, func() { c.Close() }),
 	}, nil
 }
 
 func (l *respConn) Close() error {
-	l.stop()
+	l.stopCloseOnCancel()
 	return l.Conn.Close()
 }
 
 // call sends a command and returns the text of the reply. An error reply is returned as an error.
-func (l *respConn) do(args ...string) (string, error) {
+func (l *respConn) call(args ...string) (string, error) {
 	l.out = kvload.Append(l.out[:0], args...)
 	if _, err := l.Write(l.out); err != nil {
 		return "", err

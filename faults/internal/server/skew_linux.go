@@ -22,7 +22,7 @@ import (
 )
 
 // skewRequestOf converts the parameters of clock.skew to a request for the target.
-func skewOf(d fault.Dose) (kvserver.ClockRequest, error) {
+func skewRequestOf(d fault.Dose) (kvserver.ClockRequest, error) {
 	rate := d.Float("rate") / 100
 	if d.String("direction") == "back" {
 		rate = -rate
@@ -43,36 +43,36 @@ func (b *Bench) injectSkew(ctx context.Context, site fault.Site, d fault.Dose) (
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(nodes, lacksClockHook) { // some nodes run a program that cannot skew its own clock
-		return b.injectWall(ctx, site, d)
+	if slices.ContainsFunc(nodes, lacksClockEndpoint) { // some nodes run a program that cannot skew its own clock
+		return b.injectExternalSkew(ctx, site, d)
 	}
-	return b.skews.Inject(ctx, site.Nodes, d, skewOf)
+	return b.skews.Inject(ctx, site.Nodes, d, skewRequestOf)
 }
 
-func lacksClockHook(n *cluster.Node) bool { return !cluster.Serves(n.Target(), "/fault/clock") }
+func lacksClockEndpoint(n *cluster.Node) bool { return !cluster.Serves(n.Target(), "/fault/clock") }
 
-func (*Bench) probeWall(ctx context.Context) error { return cluster.ProbeWallClock(ctx) }
+func (*Bench) probeExternalSkew(ctx context.Context) error { return cluster.ProbeWallClock(ctx) }
 
 // injectExternalSkew skews the wall clock of the nodes' processes from outside, for targets that cannot do it
 // themselves.
-func (b *Bench) injectWall(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return clock.At(b.Bench).Walls.Inject(ctx, site.Nodes, d, wallOf)
+func (b *Bench) injectExternalSkew(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return clock.At(b.Bench).Walls.Inject(ctx, site.Nodes, d, externalSkewOf)
 }
 
-func wallOf(d fault.Dose) (wallclock.Skew, error) {
-	r, err := skewOf(d)
+func externalSkewOf(d fault.Dose) (wallclock.Skew, error) {
+	r, err := skewRequestOf(d)
 	s := wallclock.Skew{Offset: time.Duration(r.OffsetNS), Rate: r.Rate}
 	return s, errors.Join(err, clock.Possible(s))
 }
 
 // A clockDrift is the offset that a node's clock has accumulated while it ran at a wrong rate. A real clock keeps its
 // offset when a process restarts, so the offset is passed on to the next process.
-type drift struct {
+type clockDrift struct {
 	startCount    int // how often the node had been started when it last got a request
 	offsetAtStart time.Duration
 	accumulated   time.Duration // offset that had accumulated by the time updatedAt
 	rate          float64
-	since         time.Time
+	updatedAt     time.Time
 }
 
 // setSkew sends a node the combined offset and rate of all its active clock.skew faults.
@@ -83,17 +83,17 @@ func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, requests []kvserve
 		sum.Rate += r.Rate
 	}
 	now := time.Now()
-	d := drift{}
+	d := clockDrift{}
 	if was, ok := b.drifts[n.Name()]; ok && sum.Rate != 0 {
 		d = was
-		d.accumulated += time.Duration(d.rate * float64(now.Sub(d.since)))
+		d.accumulated += time.Duration(d.rate * float64(now.Sub(d.updatedAt)))
 	}
 	if startCount := n.Lives(); d.startCount != startCount {
 		d.startCount = startCount
 		d.offsetAtStart = d.accumulated
 	}
 	d.rate = sum.Rate
-	d.since = now
+	d.updatedAt = now
 	sum.OffsetNS += int64(d.offsetAtStart) // the process itself tracks the drift since it started
 	if err := admin.Tell(ctx, b.Bench, n.Name(), "/fault/clock", sum); err != nil {
 		return err
@@ -105,33 +105,33 @@ func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, requests []kvserve
 // A skewMeter measures the nodes' wall clocks. It requests the time from kvserver as a client does. For other programs,
 // it makes their processes read the clock.
 type skewMeter struct {
-	b            *Bench
+	bench        *Bench
 	nodes        []*cluster.Node
-	base         []clock.Sample
-	first        []clock.Sample // the first samples since the fault became active
+	baseline     []clock.Sample
+	firstSamples []clock.Sample // the first samples since the fault became active
 	lastMeasured time.Time      // when the latest Measure ended
 	lastReading  fault.Reading  // the reading that the latest Measure returned
 	lastAnswer   fault.Answer   // the answer that the latest Measure returned
 }
 
-func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if _, err := skewOf(d); err != nil {
+func newSkewMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	if _, err := skewRequestOf(d); err != nil {
 		return nil, err
 	}
 	nodes, err := b.Nodes(site.Nodes)
-	return &skewMeter{b: b, nodes: nodes}, err
+	return &skewMeter{bench: b, nodes: nodes}, err
 }
 
 // readClock reads the clock of node i.
 func (m *skewMeter) readClock(ctx context.Context, i int) (clock.Sample, error) {
-	if lacksClockHook(m.nodes[i]) {
-		return clock.At(m.b.Bench).ReadWall(ctx, m.nodes[i])
+	if lacksClockEndpoint(m.nodes[i]) {
+		return clock.At(m.bench.Bench).ReadWall(ctx, m.nodes[i])
 	}
-	addr := m.b.ClientAddr(m.nodes[i])
-	c, err := m.b.Cluster.DialNode(ctx, addr)
+	addr := m.bench.ClientAddr(m.nodes[i])
+	c, err := m.bench.Cluster.DialNode(ctx, addr)
 	// Another fault may have killed the node, so wait for its restart.
 	for errors.Is(err, syscall.ECONNREFUSED) && fault.Sleep(ctx, admin.TellPoll) {
-		c, err = m.b.Cluster.DialNode(ctx, addr)
+		c, err = m.bench.Cluster.DialNode(ctx, addr)
 	}
 	if err != nil {
 		return clock.Sample{}, err
@@ -143,23 +143,23 @@ func (m *skewMeter) readClock(ctx context.Context, i int) (clock.Sample, error) 
 		if _, err := c.Write([]byte("*1\r\n$4\r\nTIME\r\n")); err != nil {
 			return 0, err
 		}
-		return parseTime(in)
+		return readTimeReply(in)
 	})
 }
 
 // tolerance returns by how much a sample of node i may differ from its baseline plus the requested offset.
 func (m *skewMeter) tolerance(i int, s clock.Sample) time.Duration {
 	if s.Processes > 0 {
-		return s.Err + m.base[i].Err + clock.LeastInProcess
+		return s.Err + m.baseline[i].Err + clock.LeastInProcess
 	}
-	return s.Err + m.base[i].Err + clock.Least
+	return s.Err + m.baseline[i].Err + clock.Least
 }
 
 // countActiveSkews returns the number of active clock.skew faults on the meter's nodes. It waits for a change that is
 // in progress.
-func (m *skewMeter) activeSkews() (count int) {
+func (m *skewMeter) countActiveSkews() (count int) {
 	for _, n := range m.nodes {
-		count += m.b.skews.Asks(n.Name()) + clock.At(m.b.Bench).Walls.Asks(n.Name())
+		count += m.bench.skews.Asks(n.Name()) + clock.At(m.bench.Bench).Walls.Asks(n.Name())
 	}
 	return count
 }
@@ -176,8 +176,8 @@ func (m *skewMeter) readAllClocks(ctx context.Context) ([]clock.Sample, error) {
 	return samples, nil
 }
 
-// parseTime reads the reply to TIME, an array of seconds and microseconds, and returns it in nanoseconds.
-func parseTime(in *bufio.Reader) (int64, error) {
+// readTimeReply reads the reply to TIME, an array of seconds and microseconds, and returns it in nanoseconds.
+func readTimeReply(in *bufio.Reader) (int64, error) {
 	var fields []string
 	for range 5 {
 		line, err := in.ReadString('\n')
@@ -200,31 +200,31 @@ func parseTime(in *bufio.Reader) (int64, error) {
 
 func (m *skewMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	var err error
-	if m.base, err = m.readAllClocks(ctx); err != nil {
+	if m.baseline, err = m.readAllClocks(ctx); err != nil {
 		return fault.Reading{}, err
 	}
-	return fault.Reading{Values: map[string]any{"off_ns": int64(m.base[0].Off)}}, nil
+	return fault.Reading{Values: map[string]any{"off_ns": int64(m.baseline[0].Off)}}, nil
 }
 
 const minDriftTolerance = 0.05 // smallest tolerance of a measured clock drift, in percentage points
 
 func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	request, err := skewOf(d)
+	request, err := skewRequestOf(d)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	if ctx.Err() != nil && m.lastAnswer.Yes { // another fault on this clock left no time for a new sample
 		return m.lastReading, m.lastAnswer, nil
 	}
-	active := m.activeSkews()
+	active := m.countActiveSkews()
 	began := time.Now()
 	now, err := m.readAllClocks(ctx)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	// A gap between two calls of Measure means that the fault was inactive, so start over.
-	if m.first == nil || began.Sub(m.lastMeasured) > fault.WatchEvery {
-		m.first = now
+	if m.firstSamples == nil || began.Sub(m.lastMeasured) > fault.WatchEvery {
+		m.firstSamples = now
 	}
 	// Take a last sample just before the deadline, at which the fault ends. If another fault on this clock ends ctx
 	// early, the sample above is used.
@@ -232,7 +232,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
 		switch latest, err := m.readAllClocks(last); {
-		case m.activeSkews() != active: // a heal happened during the sample, so discard it
+		case m.countActiveSkews() != active: // a heal happened during the sample, so discard it
 		case err != nil:
 			return fault.Reading{}, fault.Answer{}, err
 		default:
@@ -240,7 +240,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		}
 	}
 	<-ctx.Done() // returning early would signal that the measurement is complete
-	if request.Rate != 0 && !now[0].When.After(m.first[0].When) {
+	if request.Rate != 0 && !now[0].When.After(m.firstSamples[0].When) {
 		return fault.TooShort(2*time.Second, "a drift needs two samples")
 	}
 	m.lastMeasured = time.Now()
@@ -255,7 +255,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 			source = "read by " + fault.Plural(l.Processes, "process")
 		}
 		if request.Rate == 0 {
-			got, want := l.Off-m.base[i].Off, time.Duration(request.OffsetNS)
+			got, want := l.Off-m.baseline[i].Off, time.Duration(request.OffsetNS)
 			values["off_ns"] = int64(got)
 			whys = append(whys, fmt.Sprintf("%s: clock offset %s (requested %s); %s", n.Name(),
 				fault.Short(got), want, source))
@@ -264,12 +264,12 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 			}
 			continue
 		}
-		took := l.When.Sub(m.first[i].When)
-		got := 100 * float64(l.Off-m.first[i].Off) / float64(max(took, 1))
+		took := l.When.Sub(m.firstSamples[i].When)
+		got := 100 * float64(l.Off-m.firstSamples[i].Off) / float64(max(took, 1))
 		values["percent"] = got
 		whys = append(whys, fmt.Sprintf("%s: clock drift %+.4g%% (requested %+.4g%%) over %s", n.Name(), got,
 			100*request.Rate, fault.Short(took)))
-		uncertainty := 100 * float64(l.Err+m.first[i].Err) / float64(max(took, 1))
+		uncertainty := 100 * float64(l.Err+m.firstSamples[i].Err) / float64(max(took, 1))
 		tol := max(100*clock.Share*math.Abs(request.Rate), uncertainty)
 		if l.Processes == 0 {
 			tol = max(tol, minDriftTolerance)
@@ -298,7 +298,7 @@ func (m *skewMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		values["off_ns"] = int64(l.Off)
-		if tol := m.tolerance(i, l); !fault.Within(l.Off, m.base[i].Off, 0, tol) {
+		if tol := m.tolerance(i, l); !fault.Within(l.Off, m.baseline[i].Off, 0, tol) {
 			return fault.No(values, "%s: clock offset is still %s, tolerance %s", n.Name(), fault.Short(l.Off),
 				fault.Short(tol))
 		}

@@ -44,12 +44,12 @@ func StormOf(d fault.Dose) (kvserver.StormRequest, error) {
 	return req, nil
 }
 
-func (b *Bench) injectStorm(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (b *Bench) injectGCStorm(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	return b.Storms.Inject(ctx, site.Nodes, d, StormOf)
 }
 
-// setStorm sends a node the latest of its GC storm requests, or an empty request if there is none.
-func (b *Bench) setStorm(ctx context.Context, node string, requests []kvserver.StormRequest) error {
+// setGCStorm sends a node the latest of its GC storm requests, or an empty request if there is none.
+func (b *Bench) setGCStorm(ctx context.Context, node string, requests []kvserver.StormRequest) error {
 	var last kvserver.StormRequest
 	if len(requests) > 0 {
 		last = requests[len(requests)-1]
@@ -62,22 +62,22 @@ func (b *Bench) setStorm(ctx context.Context, node string, requests []kvserver.S
 
 // A gcStormMeter measures a GC storm (very frequent garbage collection of a large heap) by the RSS that the kernel
 // reports, the runtime's GC cycles and the gaps between pings.
-type stormMeter struct {
-	b       *Bench
-	names   []string
-	request kvserver.StormRequest
+type gcStormMeter struct {
+	bench     *Bench
+	nodeNames []string
+	request   kvserver.StormRequest
 
 	liveness.Monitors
-	baseline []stormSample
-	last     []stormSample // the samples of the latest Measure
-	begun    time.Time
+	baseline    []gcSample
+	lastSamples []gcSample // the samples of the latest Measure
+	baselineEnd time.Time
 	// for each node, how often it had been started when Undone last saw the requested heap in memory
-	ballastSeen map[string]int
+	heapSeenAtStartCount map[string]int
 }
 
 // A gcSample is the state of a node's memory and garbage collector at one time.
-type stormSample struct {
-	when      time.Time
+type gcSample struct {
+	takenAt   time.Time
 	rss       int64
 	scanBytes int64 // bytes of heap that the GC scans for pointers
 	cycles    int64
@@ -85,13 +85,13 @@ type stormSample struct {
 	cpuTime   time.Duration // total CPU time of the node
 }
 
-func meterStorm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newGCStormMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	ask, err := StormOf(d)
-	return &stormMeter{b: b, names: site.Nodes, request: ask}, err
+	return &gcStormMeter{bench: b, nodeNames: site.Nodes, request: ask}, err
 }
 
-func sampleStorm(ctx context.Context, n *cluster.Node) (stormSample, error) {
-	l := stormSample{when: time.Now()}
+func sampleGC(ctx context.Context, n *cluster.Node) (gcSample, error) {
+	l := gcSample{takenAt: time.Now()}
 	acc, err := process.GCStatsOf(ctx, n)
 	if err != nil {
 		return l, fmt.Errorf("read the GC statistics of %s: %w", n.Name(), err)
@@ -123,20 +123,20 @@ func residentBytes(n *cluster.Node) (sum int64, err error) {
 	return sum, err
 }
 
-func (m *stormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+func (m *gcStormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.Signal = liveness.Pings
-	if err := m.Start(ctx, m.b.Bench, m.names, liveness.Interval, 10*liveness.Interval); err != nil {
+	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.Interval, 10*liveness.Interval); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
-		l, err := sampleStorm(ctx, n)
+		l, err := sampleGC(ctx, n)
 		if err != nil {
 			return fault.Reading{}, err
 		}
 		m.baseline = append(m.baseline, l)
 	}
-	m.begun = time.Now()
-	m.last = slices.Clone(m.baseline)
+	m.baselineEnd = time.Now()
+	m.lastSamples = slices.Clone(m.baseline)
 	return fault.Reading{Values: map[string]any{"resident_bytes": m.baseline[0].rss}}, nil
 }
 
@@ -145,7 +145,7 @@ func (m *stormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 const (
 	ballastRelTolerance = 0.1
 	ballastAbsTolerance = 4 << 20
-	rssSlack            = 48 << 20 // bytes of memory that the runtime may not have released yet after a heal
+	rssToleranceBytes   = 48 << 20 // bytes of memory that the runtime may not have released yet after a heal
 	minStormGCRate      = 1.0      // smallest number of GC cycles per second that counts as a storm
 	// minStormCPU is the fraction of a CPU that counts as a GC storm if the GC cycles are too long to reach
 	// minStormGCRate.
@@ -154,24 +154,24 @@ const (
 
 // stormSampleLeadTime is how long before the end of a measurement the nodes are sampled. They reply slowly during a GC
 // storm, and a late reply would show their state after the heal.
-const stormSampleLead = 400 * time.Millisecond
+const stormSampleLeadTime = 400 * time.Millisecond
 
 // sampleAll samples all nodes concurrently.
-func (m *stormMeter) sampleAll(ctx context.Context) ([]stormSample, error) {
-	all := make([]stormSample, len(m.Nodes))
+func (m *gcStormMeter) sampleAll(ctx context.Context) ([]gcSample, error) {
+	all := make([]gcSample, len(m.Nodes))
 	errs := make([]error, len(m.Nodes))
 	var wg sync.WaitGroup
 	for i, n := range m.Nodes {
-		wg.Go(func() { all[i], errs[i] = sampleStorm(ctx, n) })
+		wg.Go(func() { all[i], errs[i] = sampleGC(ctx, n) })
 	}
 	wg.Wait()
 	return all, errors.Join(errs...)
 }
 
-func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *gcStormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	if at, ok := ctx.Deadline(); ok {
 		left := time.Until(at)
-		fault.Sleep(ctx, left-min(stormSampleLead, left/3))
+		fault.Sleep(ctx, left-min(stormSampleLeadTime, left/3))
 	} else {
 		<-ctx.Done()
 	}
@@ -190,12 +190,12 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	for i, n := range m.Nodes {
 		now := all[i]
 		was := m.baseline[i]
-		took := now.when.Sub(m.begun).Seconds()
+		took := now.takenAt.Sub(m.baselineEnd).Seconds()
 		rssGrowth := float64(now.rss - was.rss)
 		scanGrowth := float64(now.scanBytes - was.scanBytes)
 		cycles := float64(now.cycles-was.cycles) / took
 		cpu := 100 * (now.cpuTime - was.cpuTime).Seconds() / took
-		gaps, usual, _ := m.Of[i].State(m.begun)
+		gaps, usual, _ := m.Of[i].State(m.baselineEnd)
 		worst := liveness.Longest(gaps)
 		values["resident_bytes"] = int64(rssGrowth)
 		values["heap_bytes"] = int64(scanGrowth)
@@ -216,18 +216,18 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			bad = append(bad, n.Name()+": the heap growth does not match the requested ballast")
 			// If the heap is still growing, the measurement was too short.
 			if rssGrowth < (1-ballastRelTolerance)*heap &&
-				float64(now.rss-m.last[i].rss) > ballastRelTolerance*rssGrowth {
+				float64(now.rss-m.lastSamples[i].rss) > ballastRelTolerance*rssGrowth {
 				values = run.MarkTooShort(values,
-					fault.LongEnough(now.when.Sub(m.begun), max(rssGrowth, heap/10), 2*heap))
+					fault.LongEnough(now.takenAt.Sub(m.baselineEnd), max(rssGrowth, heap/10), 2*heap))
 			}
 		}
 		if now.gogc != uint64(d.Float("gogc")) {
 			bad = append(bad, fmt.Sprintf("%s: GOGC is %d (requested %v)", n.Name(), now.gogc, d.Float("gogc")))
 		}
 		// Also check the recent rate, since the overall mean could hide that the storm has ended.
-		recentRate := float64(now.cycles-m.last[i].cycles) / now.when.Sub(m.last[i].when).Seconds()
-		busy := (now.cpuTime - m.last[i].cpuTime).Seconds() / now.when.Sub(m.last[i].when).Seconds()
-		m.last[i] = now
+		recentRate := float64(now.cycles-m.lastSamples[i].cycles) / now.takenAt.Sub(m.lastSamples[i].takenAt).Seconds()
+		busy := (now.cpuTime - m.lastSamples[i].cpuTime).Seconds() / now.takenAt.Sub(m.lastSamples[i].takenAt).Seconds()
+		m.lastSamples[i] = now
 		if min(cycles, recentRate) < minStormGCRate && (cycles == 0 || busy < minStormCPU) {
 			bad = append(bad, fmt.Sprintf("%s: too few GC cycles for a storm: %.1f/s overall, %.1f/s recently",
 				n.Name(), cycles, recentRate))
@@ -236,10 +236,10 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return fault.Judge(values, strings.Join(whys, "; "), bad)
 }
 
-func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	var from []stormSample
+func (m *gcStormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	var from []gcSample
 	for _, n := range m.Nodes {
-		l, err := sampleStorm(ctx, n)
+		l, err := sampleGC(ctx, n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -250,13 +250,13 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		return r, a, err
 	}
 	for i, n := range m.Nodes {
-		now, err := sampleStorm(ctx, n)
+		now, err := sampleGC(ctx, n)
 		if err != nil {
 			return r, fault.Answer{}, err
 		}
 		r.Values["heap_bytes"] = now.rss - m.baseline[i].rss
 		r.Values["cycles"] = now.cycles - from[i].cycles
-		still, known := stormRemains(m.request, m.baseline[i], m.last[i], from[i], now)
+		still, known := describeStormRemains(m.request, m.baseline[i], m.lastSamples[i], from[i], now)
 		if still != "" {
 			return r, fault.Answer{Why: n.Name() + ": " + still}, nil
 		}
@@ -272,12 +272,12 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 // that is starved of CPU, a storm has few GC cycles and grows its heap slowly, so the absence of both proves nothing.
 // The storm is known to be over only if something that it changed has changed back: GOGC, or the heap that the GC
 // scanned during the storm.
-func stormRemains(request kvserver.StormRequest, before, during, from, now stormSample) (still string, known bool) {
+func describeStormRemains(request kvserver.StormRequest, before, during, from, now gcSample) (remains string, known bool) {
 	switch {
 	case now.cycles-from.cycles > 3:
 		return fmt.Sprintf("still %d GC cycles in %s", now.cycles-from.cycles,
-			fault.Short(now.when.Sub(from.when))), true
-	case now.rss-before.rss > rssSlack:
+			fault.Short(now.takenAt.Sub(from.takenAt))), true
+	case now.rss-before.rss > rssToleranceBytes:
 		return fmt.Sprintf("RSS is still %d MiB above baseline", (now.rss-before.rss)>>20), true
 	case now.gogc == math.MaxUint64 && before.gogc != now.gogc: // the runtime's value for GOGC=off
 		return "the GC is still off while the ballast grows", true
@@ -294,14 +294,14 @@ func stormRemains(request kvserver.StormRequest, before, during, from, now storm
 	return "", true
 }
 
-func (m *stormMeter) Close() error { m.Stop(); return nil }
+func (m *gcStormMeter) Close() error { m.Stop(); return nil }
 
 // Undone returns a reason if the extra heap that the fault requests is no longer in memory after it has been seen
 // there, and "" otherwise.
-func (m *stormMeter) Undone(_ context.Context, d fault.Dose) string {
+func (m *gcStormMeter) Undone(_ context.Context, d fault.Dose) string {
 	heap := d.Float("heap_bytes")
-	if m.ballastSeen == nil {
-		m.ballastSeen = map[string]int{}
+	if m.heapSeenAtStartCount == nil {
+		m.heapSeenAtStartCount = map[string]int{}
 	}
 	for i, n := range m.Nodes {
 		startCount := n.Lives() // after a restart by another fault, the heap has to grow again
@@ -314,8 +314,8 @@ func (m *stormMeter) Undone(_ context.Context, d fault.Dose) string {
 		}
 		switch rssGrowth := float64(rss - m.baseline[i].rss); {
 		case rssGrowth >= (1-ballastRelTolerance)*heap:
-			m.ballastSeen[n.Name()] = startCount
-		case m.ballastSeen[n.Name()] == startCount && rssGrowth < heap/2:
+			m.heapSeenAtStartCount[n.Name()] = startCount
+		case m.heapSeenAtStartCount[n.Name()] == startCount && rssGrowth < heap/2:
 			return fmt.Sprintf("%s's RSS is %.1f MiB above baseline (requested %.0f MiB)", n.Name(), rssGrowth/(1<<20),
 				heap/(1<<20))
 		}

@@ -8,24 +8,24 @@ import (
 
 // On a host that is starved of CPU, a GC storm has few GC cycles and little extra heap. The storm must not count as
 // healed because of that.
-func TestGCStormOnStarvedHostIsNotReportedAsHealed(t *testing.T) {
+func TestGCStormOnCPUStarvedHostIsNotReportedAsHealed(t *testing.T) {
 	const heap = 32 << 20
-	idle := stormSample{gogc: 100}
+	idle := gcSample{gogc: 100}
 	for _, tt := range []struct {
 		name         string
 		gogc         int64
-		during, now  stormSample
+		during, now  gcSample
 		still, known bool
 	}{
 		{"healed", 10, idle, idle, false, true},
-		{"starved", 10, idle, stormSample{gogc: 10, cycles: 1, rss: heap / 4}, true, true},
-		{"collecting", 10, idle, stormSample{gogc: 100, cycles: 9}, true, true},
-		{"GOGC changed by a fix", 10, idle, stormSample{gogc: 400}, false, true},
+		{"starved", 10, idle, gcSample{gogc: 10, cycles: 1, rss: heap / 4}, true, true},
+		{"collecting", 10, idle, gcSample{gogc: 100, cycles: 9}, true, true},
+		{"GOGC changed by a fix", 10, idle, gcSample{gogc: 400}, false, true},
 		{"usual GOGC, starved", 100, idle, idle, false, false},
-		{"usual GOGC, ballast stays", 100, stormSample{scanBytes: heap}, stormSample{gogc: 100, scanBytes: heap}, true, true},
-		{"usual GOGC, ballast gone", 100, stormSample{scanBytes: heap}, idle, false, true},
+		{"usual GOGC, ballast stays", 100, gcSample{scanBytes: heap}, gcSample{gogc: 100, scanBytes: heap}, true, true},
+		{"usual GOGC, ballast gone", 100, gcSample{scanBytes: heap}, idle, false, true},
 	} {
-		still, known := stormRemains(kvserver.StormRequest{HeapBytes: heap, GOGC: tt.gogc}, idle, tt.during,
+		still, known := describeStormRemains(kvserver.StormRequest{HeapBytes: heap, GOGC: tt.gogc}, idle, tt.during,
 			idle, tt.now)
 		if (still != "") != tt.still || known != tt.known {
 			t.Errorf("%s: still %q, known %v", tt.name, still, known)
