@@ -34,85 +34,85 @@ func TestLockFaultIsVerifiedOnlyIfLatencyAndLockMetricsBothMatch(t *testing.T) {
 		want    string // part of the expected deviation; "" if the fault must be verified
 	}{
 		{
-			"as asked", hold(100),
+			"latency and hold time as requested", hold(100),
 			lockSample{writes: repeat(50, 12*ms), locks: kvserver.Locks{ApplyHold: metric(80, 10*ms)}},
 			"",
 		},
 		{
-			"behind another's turn", hold(100),
+			"a request also waits for another holder", hold(100),
 			lockSample{writes: repeat(50, 22*ms), locks: kvserver.Locks{ApplyHold: metric(80, 10*ms)}},
 			"",
 		},
-		{"the account only", hold(100), lockSample{
+		{"only the lock metrics show the hold", hold(100), lockSample{
 			writes: repeat(50, 2*ms),
 			locks:  kvserver.Locks{ApplyHold: metric(80, 10*ms)},
 		}, "expected 7.5ms to 70ms"},
 		{
-			"clients only", hold(100),
+			"only the client latency shows the hold", hold(100),
 			lockSample{writes: repeat(50, 12*ms), locks: kvserver.Locks{ApplyHold: metric(80, ms/10)}},
 			"mean hold time",
 		},
-		{"half of it", hold(100), lockSample{
+		{"half of the requested hold time", hold(100), lockSample{
 			writes: repeat(50, 7*ms),
 			locks:  kvserver.Locks{ApplyHold: metric(80, 5*ms)},
 		}, "expected 7.5ms to 70ms"},
-		{"another slowness beside it", hold(100), lockSample{
+		{"latency is too high for the hold time", hold(100), lockSample{
 			writes: repeat(50, 120*ms),
 			locks:  kvserver.Locks{ApplyHold: metric(80, 10*ms)},
 		}, "expected 7.5ms to 70ms"},
-		{"a queue before it", hold(100), lockSample{
+		{"requests queue for a saturated lock", hold(100), lockSample{
 			duration: 850 * ms, writes: repeat(50, 120*ms),
 			locks: kvserver.Locks{ApplyHold: metric(80, 10*ms)},
 		}, ""},
-		{"a queue before one that is held for too long", hold(100), lockSample{
+		{"a saturated lock is held for too long", hold(100), lockSample{
 			duration: 2 * time.Second,
 			writes:   repeat(50, 220*ms), locks: kvserver.Locks{ApplyHold: metric(80, 25*ms)},
 		}, "mean hold time"},
-		{"another slowness beside it, the lock mostly free", hold(100), lockSample{
+		{"latency is too high while the lock is mostly free", hold(100), lockSample{
 			duration: 4 * time.Second,
 			writes:   repeat(50, 120*ms), locks: kvserver.Locks{ApplyHold: metric(80, 10*ms)},
 		}, "expected 7.5ms to 70ms"},
-		{"nothing came through", hold(100), lockSample{}, "no request"},
-		{"a fifth", hold(20), lockSample{
+		{"no request completed", hold(100), lockSample{}, "no request"},
+		{"a fifth of the requests is delayed", hold(20), lockSample{
 			writes: append(repeat(40, 2*ms), repeat(10, 12*ms)...),
 			locks:  kvserver.Locks{ApplyHold: metric(50, 2*ms)},
 		}, ""},
 		{
-			"all instead of a fifth", hold(20),
+			"all requests are delayed instead of a fifth", hold(20),
 			lockSample{writes: repeat(50, 12*ms), locks: kvserver.Locks{ApplyHold: metric(50, 10*ms)}},
 			"mean hold time",
 		},
 
-		{"a convoy", convoy, lockSample{
+		{"convoy as requested", convoy, lockSample{
 			duration: time.Second, writes: append(repeat(90, 2*ms), repeat(10, 28*ms)...),
 			locks: kvserver.Locks{ApplyWait: metric(100, 3*ms)},
 		}, ""},
-		{"its account only", convoy, lockSample{
+		{"only the lock metrics show the convoy", convoy, lockSample{
 			duration: time.Second, writes: repeat(100, 2*ms),
 			locks: kvserver.Locks{ApplyWait: metric(100, 3*ms)},
 		}, "only 0 writes were blocked"},
 		{
-			"its clients only", convoy,
+			"only the client latency shows the convoy", convoy,
 			lockSample{duration: time.Second, writes: append(repeat(90, 2*ms), repeat(10, 28*ms)...)},
 			"apply lock wait",
 		},
-		{"too seldom", convoy, lockSample{
+		{"convoys are too rare", convoy, lockSample{
 			duration: time.Second, writes: append(repeat(90, 2*ms), repeat(3, 28*ms)...),
 			locks: kvserver.Locks{ApplyWait: metric(100, 3*ms)},
 		}, "only 3 writes were blocked"},
-		{"too long", convoy, lockSample{
+		{"convoys are too long", convoy, lockSample{
 			duration: time.Second, writes: append(repeat(90, 2*ms), repeat(10, 90*ms)...),
 			locks: kvserver.Locks{ApplyWait: metric(100, 9*ms)},
 		}, "tolerance"},
-		{"from one lock to the next", convoy, lockSample{duration: time.Second, writes: append(repeat(90, 2*ms),
+		{"a write is blocked in one shard after another", convoy, lockSample{duration: time.Second, writes: append(repeat(90, 2*ms),
 			repeat(10, 35*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: metric(15, ms)}}, ""},
-		{"longer than through all locks", convoy, lockSample{duration: time.Second, writes: append(repeat(90, 2*ms),
+		{"a write is blocked for longer than all shards take", convoy, lockSample{duration: time.Second, writes: append(repeat(90, 2*ms),
 			repeat(10, 47*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: metric(15, ms)}}, "tolerance"},
-		{"no lock waited for", convoy, lockSample{
+		{"the metrics show too little lock wait", convoy, lockSample{
 			duration: time.Second, writes: append(repeat(90, 2*ms), repeat(10, 9*ms)...),
 			locks: kvserver.Locks{Shards: 4, ApplyWait: metric(5, ms)},
 		}, "apply lock wait"},
-		{"shared among locks", convoy, lockSample{
+		{"the convoy is spread over several shards", convoy, lockSample{
 			duration: time.Second, writes: append(repeat(90, 2*ms), repeat(10, 9*ms)...),
 			locks: kvserver.Locks{Shards: 4, ApplyWait: metric(100, ms)},
 		}, ""},
@@ -128,15 +128,15 @@ func TestLockFaultIsVerifiedOnlyIfLatencyAndLockMetricsBothMatch(t *testing.T) {
 		current lockSample
 		want    bool
 	}{
-		{"no more hold", hold(100), baseline, true},
+		{"hold is healed", hold(100), baseline, true},
 		{
-			"hold time is still", hold(100),
+			"hold time is still raised", hold(100),
 			lockSample{writes: repeat(50, 12*ms), locks: kvserver.Locks{ApplyHold: metric(80, 10*ms)}},
 			false,
 		},
-		{"still slow", hold(100), lockSample{writes: repeat(50, 12*ms), locks: baseline.locks}, false},
-		{"no more convoy", convoy, baseline, true},
-		{"still a convoy", convoy, lockSample{
+		{"latency is still raised", hold(100), lockSample{writes: repeat(50, 12*ms), locks: baseline.locks}, false},
+		{"convoy is healed", convoy, baseline, true},
+		{"convoys continue", convoy, lockSample{
 			duration: 300 * ms, writes: append(repeat(20, 2*ms), repeat(3, 28*ms)...),
 			locks: kvserver.Locks{ApplyWait: metric(30, 3*ms)},
 		}, false},

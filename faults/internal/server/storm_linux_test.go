@@ -18,12 +18,12 @@ func TestGCStormOnCPUStarvedHostIsNotReportedAsHealed(t *testing.T) {
 		still, known bool
 	}{
 		{"healed", 10, idle, idle, false, true},
-		{"starved", 10, idle, gcSample{gogc: 10, cycles: 1, rss: heap / 4}, true, true},
-		{"collecting", 10, idle, gcSample{gogc: 100, cycles: 9}, true, true},
+		{"storm continues on a CPU-starved host", 10, idle, gcSample{gogc: 10, cycles: 1, rss: heap / 4}, true, true},
+		{"GC cycles are still frequent", 10, idle, gcSample{gogc: 100, cycles: 9}, true, true},
 		{"GOGC changed by a fix", 10, idle, gcSample{gogc: 400}, false, true},
-		{"usual GOGC, starved", 100, idle, idle, false, false},
-		{"usual GOGC, ballast stays", 100, gcSample{scanBytes: heap}, gcSample{gogc: 100, scanBytes: heap}, true, true},
-		{"usual GOGC, ballast gone", 100, gcSample{scanBytes: heap}, idle, false, true},
+		{"default GOGC on a CPU-starved host", 100, idle, idle, false, false},
+		{"default GOGC and the extra heap remains", 100, gcSample{scanBytes: heap}, gcSample{gogc: 100, scanBytes: heap}, true, true},
+		{"default GOGC and the extra heap is gone", 100, gcSample{scanBytes: heap}, idle, false, true},
 	} {
 		still, known := describeStormRemains(kvserver.StormRequest{HeapBytes: heap, GOGC: tt.gogc}, idle, tt.during,
 			idle, tt.now)
