@@ -106,10 +106,10 @@ func TenantMain(args []string) int {
 		startLoad(func() error { return holdMemory(load.Hold) })
 	}
 	if load.Grab > 0 {
-		startLoad(func() error { return grabMemory(load.Grab) })
+		startLoad(func() error { return allocateUnmappedMemory(load.Grab) })
 	}
 	if load.Churn > 0 {
-		startLoad(func() error { return churnFile(os.NewFile(3, "churn"), load) })
+		startLoad(func() error { return readOrWriteFileInLoop(os.NewFile(3, "churn"), load) })
 	}
 	if load.Fsyncs > 0 {
 		startLoad(func() error { return writeAndFsyncAtRate(os.NewFile(3, "hammer"), load) })
@@ -118,7 +118,7 @@ func TenantMain(args []string) int {
 		startLoad(func() error { return sendDatagrams(load.UDP, load.Bits) })
 	}
 	if load.Probe {
-		startLoad(probeMemory)
+		startLoad(reportMemoryStalls)
 	}
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -169,7 +169,7 @@ func holdMemory(size int64) error {
 
 // allocateUnmappedMemory allocates memory that it does not map, so that the OOM killer does not count the memory
 // against this process.
-func grabMemory(size int64) error {
+func allocateUnmappedMemory(size int64) error {
 	fd, err := unix.MemfdCreate("grab", 0)
 	if err != nil {
 		return err
@@ -186,35 +186,35 @@ func grabMemory(size int64) error {
 }
 
 // fileLoopChunkSize is the size in bytes of each read or write of readOrWriteFileInLoop.
-const churnStep = 256 << 10
+const fileLoopChunkSize = 256 << 10
 
 // readOrWriteFileInLoop reads or writes the first [Load.Churn] bytes of a file in an endless loop. It returns only on
 // an error.
-func churnFile(f *os.File, a Load) error {
-	buf := make([]byte, churnStep)
+func readOrWriteFileInLoop(f *os.File, load Load) error {
+	buf := make([]byte, fileLoopChunkSize)
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) // disable readahead
 	began := time.Now()
 	done := int64(0)
 	var last int64
 	for {
-		for at := int64(0); at < a.Churn; at += churnStep {
-			part := buf[:min(churnStep, a.Churn-at)]
+		for at := int64(0); at < load.Churn; at += fileLoopChunkSize {
+			part := buf[:min(fileLoopChunkSize, load.Churn-at)]
 			var err error
-			if a.Dirty {
+			if load.Dirty {
 				_, err = f.WriteAt(part, at)
 			} else if _, err = f.ReadAt(part, at); errors.Is(err, io.EOF) {
 				err = nil
 			}
 			done += int64(len(part))
-			if err == nil && a.Sync && done-last >= 1<<20 {
+			if err == nil && load.Sync && done-last >= 1<<20 {
 				last = done
 				err = unix.Fdatasync(int(f.Fd()))
 			}
 			if err != nil {
 				return err
 			}
-			if a.Pace > 0 {
-				due := began.Add(time.Duration(float64(done) / float64(a.Pace) * 1e9))
+			if load.Pace > 0 {
+				due := began.Add(time.Duration(float64(done) / float64(load.Pace) * 1e9))
 				if wait := time.Until(due); wait > 0 {
 					<-time.After(wait)
 				} else if wait < -time.Second { // more than a second behind schedule: do not try to catch up
@@ -231,7 +231,7 @@ func churnFile(f *os.File, a Load) error {
 const datagramBytes = 1472
 
 // sendDatagrams sends UDP datagrams at a rate in bits per second. The rate includes the UDP, IP and Ethernet headers.
-func sendDatagrams(to string, bits int64) error {
+func sendDatagrams(to string, bitsPerSec int64) error {
 	c, err := net.Dial("udp", to)
 	if err != nil {
 		return err
@@ -241,7 +241,7 @@ func sendDatagrams(to string, bits int64) error {
 	began := time.Now()
 	sent := int64(0)
 	for {
-		due := int64(time.Since(began).Seconds() * float64(bits) / frameBits)
+		due := int64(time.Since(began).Seconds() * float64(bitsPerSec) / frameBits)
 		for n := 0; sent < due && n < 256; n++ {
 			if _, err := c.Write(buf); err != nil && !errors.Is(err, syscall.ECONNREFUSED) &&
 				!errors.Is(err, syscall.ENOBUFS) {
@@ -249,7 +249,7 @@ func sendDatagrams(to string, bits int64) error {
 			}
 			sent++
 		}
-		if due-sent > bits/frameBits { // more than a second behind schedule: do not try to catch up
+		if due-sent > bitsPerSec/frameBits { // more than a second behind schedule: do not try to catch up
 			began = time.Now()
 			sent = 0
 		}
@@ -276,7 +276,7 @@ const (
 // The function must wait only for those pages. Evicted code, the Go scheduler and the Go heap need memory too, and a
 // wait for them would fall outside the timed section. The function therefore locks the process's memory, and from then
 // on it makes raw system calls that bypass the scheduler, and allocates nothing.
-func probeMemory() error {
+func reportMemoryStalls() error {
 	runtime.LockOSThread()
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_ONFAULT); err != nil {
 		return fmt.Errorf("lock memory: %w", err)
@@ -351,8 +351,8 @@ type Tenant struct {
 
 // StartTenant starts a load process in a cgroup and, unless ns is nil, in a network namespace. The process idles until
 // [Tenant.Begin].
-func StartTenant(b *fault.Bench, g *cgroup.Group, a Load, ns *os.File, files ...*os.File) (*Tenant, error) {
-	return StartHelper(b, g, a.args(), ns, files...)
+func StartTenant(b *fault.Bench, g *cgroup.Group, load Load, ns *os.File, files ...*os.File) (*Tenant, error) {
+	return StartHelper(b, g, load.args(), ns, files...)
 }
 
 // StartHelper is like [StartTenant], but runs any subcommand of this binary.
@@ -607,22 +607,22 @@ func Idle(ts []*Tenant) string {
 
 // writeAndFsyncAtRate writes and syncs [Load.Fsyncs] blocks per second, or as many as the device allows. When it falls
 // more than a second behind, it skips the missed writes.
-func writeAndFsyncAtRate(f *os.File, a Load) error {
+func writeAndFsyncAtRate(f *os.File, load Load) error {
 	var writeCount atomic.Int64
 	began := time.Now()
-	failed := make(chan error, a.Many)
-	blocks := max(fsyncRegionBytes/a.Block, 1)
-	for range a.Many {
+	failed := make(chan error, load.Many)
+	blocks := max(fsyncRegionBytes/load.Block, 1)
+	for range load.Many {
 		go func() {
-			buf := RandomBytes(int(a.Block))
+			buf := RandomBytes(int(load.Block))
 			for {
 				i := writeCount.Add(1)
-				due := began.Add(time.Duration(float64(i) / float64(a.Fsyncs) * 1e9))
+				due := began.Add(time.Duration(float64(i) / float64(load.Fsyncs) * 1e9))
 				<-time.After(time.Until(due))
-				if late := int64(time.Since(due).Seconds() * float64(a.Fsyncs)); late > a.Fsyncs {
+				if late := int64(time.Since(due).Seconds() * float64(load.Fsyncs)); late > load.Fsyncs {
 					writeCount.CompareAndSwap(i, i+late)
 				}
-				_, err := f.WriteAt(buf, i%blocks*a.Block)
+				_, err := f.WriteAt(buf, i%blocks*load.Block)
 				if err == nil {
 					err = unix.Fdatasync(int(f.Fd()))
 				}
