@@ -22,19 +22,19 @@ import (
 // The delays that a time slice adds to a resource. They are added after the resource's faults and limits have been
 // removed, so its remaining latency is the host's own.
 const (
-	linkDelay    = 250 * time.Microsecond // well above the latency of the link emulator itself
-	minDiskDelay = 500 * time.Microsecond // the lower limit; a slow disk gets half of its fsync latency instead
+	addedLinkDelay = 250 * time.Microsecond // well above the latency of the link emulator itself
+	minDiskDelay   = 500 * time.Microsecond // the lower limit; a slow disk gets half of its fsync latency instead
 )
 
-// A sliceRunner runs the time slices of one experiment.
-type sliceRunner struct {
-	b           *fault.Bench
-	held        []*nemesis.Held
-	slowdown    *bpf.Slowdown
-	slowdownErr error // the error from creating the CPU slowdown, if any
+// A timeSliceRunner runs the time slices of one experiment.
+type timeSliceRunner struct {
+	bench             *fault.Bench
+	suspendableFaults []*nemesis.Held
+	cpuSlowdown       *bpf.Slowdown
+	cpuSlowdownErr    error // the error from creating the CPU slowdown, if any
 
-	undo        []func(context.Context) error // functions that revert the current changes, in the order of the changes
-	data        run.SliceData
+	revertFuncs []func(context.Context) error // functions that revert the current changes, in the order of the changes
+	eventData   run.SliceData
 	suspendedAt []string // the nodes and links on which faults are suspended
 }
 
@@ -42,16 +42,16 @@ type sliceRunner struct {
 // recorded in its slice's event. A change that cannot be reverted ends the experiment with an error.
 func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 	b, emit := nemesis.Parts(n)
-	p := &sliceRunner{b: b}
+	p := &timeSliceRunner{bench: b}
 	timeline := n.Line()
 	_ = b.Cluster.Switch().Prepare(ctx) // preparing now saves time in the first slice, which also reports any error
 	// The timers of the CPU slowdown also run in the baseline slices, so that their overhead cancels out.
-	if p.slowdown, p.slowdownErr = bpf.NewSlowdown(nodeCPUs(b.Cluster), plan.CPUSlowdown); p.slowdownErr == nil {
-		defer p.slowdown.Close()
+	if p.cpuSlowdown, p.cpuSlowdownErr = bpf.NewSlowdown(nodeCPUs(b.Cluster), plan.CPUSlowdown); p.cpuSlowdownErr == nil {
+		defer p.cpuSlowdown.Close()
 	}
 	defer func() {
-		err = errors.Join(err, p.restore(ctx))
-		for _, h := range p.held {
+		err = errors.Join(err, p.revertChanges(ctx))
+		for _, h := range p.suspendableFaults {
 			err = errors.Join(err, h.Release(ctx))
 		}
 	}()
@@ -61,23 +61,23 @@ func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 			return nil
 		}
 		if i == 0 {
-			p.held = nemesis.Hold(ctx, n)
+			p.suspendableFaults = nemesis.Hold(ctx, n)
 		}
 		began := timeline.Now()
 		var failed error
 		switch r := w.Resources[s.Resource]; s.Treatment {
 		case plan.Unchanged:
-			if err := p.restore(ctx); err != nil {
+			if err := p.revertChanges(ctx); err != nil {
 				return err
 			}
 		case plan.Relieved:
-			failed = p.relieve(ctx, r)
+			failed = p.removeFaultsAndLimits(ctx, r)
 		case plan.Delayed:
-			failed = p.delay(ctx, r)
+			failed = p.slowDown(ctx, r)
 		}
-		p.data.Index = i
-		p.data.Began = int64(began)
-		e := run.Event{T: int64(timeline.Now()), Type: run.SliceStarted, Nodes: p.suspendedAt, Data: run.Pack(p.data)}
+		p.eventData.Index = i
+		p.eventData.Began = int64(began)
+		e := run.Event{T: int64(timeline.Now()), Type: run.SliceStarted, Nodes: p.suspendedAt, Data: run.Pack(p.eventData)}
 		if failed != nil {
 			e.Text = failed.Error()
 		}
@@ -88,19 +88,19 @@ func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 
 // removeFaultsAndLimits suspends the faults of a resource, and removes the limits and delays that the scenario gives
 // it.
-func (p *sliceRunner) relieve(ctx context.Context, r plan.Subject) error {
+func (p *timeSliceRunner) removeFaultsAndLimits(ctx context.Context, r plan.Subject) error {
 	at := siteOf(r)
 	var removed time.Duration
-	defer func() { p.data.Removed = int64(removed) / int64(max(len(at.Names()), 1)) }()
-	for _, h := range p.held {
+	defer func() { p.eventData.Removed = int64(removed) / int64(max(len(at.Names()), 1)) }()
+	for _, h := range p.suspendableFaults {
 		if !slices.Contains(r.Faults, h.ID) {
 			continue
 		}
 		suspended, err := h.Suspend(ctx, at)
 		if names := suspended.Names(); len(names) > 0 {
-			p.undo = append(p.undo, h.Resume)
+			p.revertFuncs = append(p.revertFuncs, h.Resume)
 			p.suspendedAt = append(p.suspendedAt, names...)
-			p.data.Relieved = append(p.data.Relieved, h.ID)
+			p.eventData.Relieved = append(p.eventData.Relieved, h.ID)
 			removed += time.Duration(len(names)) * requestedDelay(h.Fault)
 		}
 		if err != nil {
@@ -114,20 +114,20 @@ func (p *sliceRunner) relieve(ctx context.Context, r plan.Subject) error {
 	case "":
 		return nil
 	case plan.DeviceCPU:
-		inj, err = cpu.At(p.b).Lift(ctx, at.Nodes)
+		inj, err = cpu.At(p.bench).Lift(ctx, at.Nodes)
 	case plan.DeviceNetwork:
-		inj, delay, err = net.At(p.b).Lift(ctx, at.Links)
+		inj, delay, err = net.At(p.bench).Lift(ctx, at.Links)
 	case plan.DeviceDisk:
-		inj, err = disk.At(p.b).Lift(ctx, at.Nodes)
-		for _, n := range p.nodes(r) {
+		inj, err = disk.At(p.bench).Lift(ctx, at.Nodes)
+		for _, n := range p.nodesOf(r) {
 			delay += n.Resources().Latency
 		}
 	}
 	if err != nil {
 		return err
 	}
-	p.undo = append(p.undo, inj.Heal)
-	p.data.Relieved = append(p.data.Relieved, string(r.Lift))
+	p.revertFuncs = append(p.revertFuncs, inj.Heal)
+	p.eventData.Relieved = append(p.eventData.Relieved, string(r.Lift))
 	removed += delay
 	return nil
 }
@@ -142,25 +142,25 @@ func requestedDelay(f plan.Fault) time.Duration {
 }
 
 // slowDown adds latency to a disk or to network links, or slows down the nodes' CPUs.
-func (p *sliceRunner) delay(ctx context.Context, r plan.Subject) (err error) {
+func (p *timeSliceRunner) slowDown(ctx context.Context, r plan.Subject) (err error) {
 	var inj fault.Injection
 	var add time.Duration
 	switch r.Delay {
 	case plan.DeviceCPU:
-		if err = p.slowdownErr; err == nil {
-			inj, err = cpu.At(p.b).Slow(ctx, p.slowdown, r.Nodes)
+		if err = p.cpuSlowdownErr; err == nil {
+			inj, err = cpu.At(p.bench).Slow(ctx, p.cpuSlowdown, r.Nodes)
 		}
 	case plan.DeviceNetwork:
-		add = linkDelay
-		inj, err = net.At(p.b).Delay(ctx, siteOf(r).Links, add)
+		add = addedLinkDelay
+		inj, err = net.At(p.bench).Delay(ctx, siteOf(r).Links, add)
 	case plan.DeviceDisk:
-		if add, err = diskDelay(ctx, p.nodes(r)); err == nil {
-			inj, err = disk.At(p.b).Delay(ctx, r.Nodes, add)
+		if add, err = diskDelay(ctx, p.nodesOf(r)); err == nil {
+			inj, err = disk.At(p.bench).Delay(ctx, r.Nodes, add)
 		}
 	}
 	if err == nil {
-		p.undo = append(p.undo, inj.Heal)
-		p.data.Added = int64(add)
+		p.revertFuncs = append(p.revertFuncs, inj.Heal)
+		p.eventData.Added = int64(add)
 	}
 	return err
 }
@@ -185,21 +185,21 @@ func diskDelay(ctx context.Context, nodes []*cluster.Node) (time.Duration, error
 }
 
 // revertChanges reverts all changes that were made since the last baseline slice.
-func (p *sliceRunner) restore(ctx context.Context) (err error) {
-	for _, undo := range slices.Backward(p.undo) {
+func (p *timeSliceRunner) revertChanges(ctx context.Context) (err error) {
+	for _, undo := range slices.Backward(p.revertFuncs) {
 		err = errors.Join(err, undo(context.WithoutCancel(ctx)))
 	}
-	p.undo = nil
+	p.revertFuncs = nil
 	p.suspendedAt = nil
-	p.data = run.SliceData{}
+	p.eventData = run.SliceData{}
 	if err != nil {
 		return fmt.Errorf("restore the baseline: %w", err)
 	}
 	return nil
 }
 
-func (p *sliceRunner) nodes(r plan.Subject) []*cluster.Node {
-	return slices.DeleteFunc(slices.Clone(p.b.Cluster.Boxes()), func(n *cluster.Node) bool {
+func (p *timeSliceRunner) nodesOf(r plan.Subject) []*cluster.Node {
+	return slices.DeleteFunc(slices.Clone(p.bench.Cluster.Boxes()), func(n *cluster.Node) bool {
 		return !slices.Contains(r.Nodes, n.Name())
 	})
 }
