@@ -15,15 +15,15 @@ import (
 
 // A fileTrigger waits for a file operation in the node's fault-injecting file system, slowfs.
 type fileTrigger struct {
-	n       *cluster.Node
-	want    *plan.Trigger
-	before  []faultfs.Tally // the node's file operation counts when the trigger was armed
-	release func(context.Context) int
-	matched int
+	node            *cluster.Node
+	spec            *plan.Trigger
+	countsWhenArmed []faultfs.Tally // the node's file operation counts when the trigger was armed
+	release         func(context.Context) int
+	matchCount      int
 }
 
-func armFile(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func(string)) (_ fault.Armed, err error) {
-	t := &fileTrigger{n: n, want: want}
+func armFileTrigger(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func(string)) (_ fault.Armed, err error) {
+	t := &fileTrigger{node: n, spec: want}
 	t.release, err = n.HoldFileOp(ctx, faultfs.Trigger{
 		Filter:   faultfs.Filter{Name: want.Op, File: want.File},
 		Previous: want.Previous, Nth: want.Nth, After: want.Hold == plan.HoldAfter,
@@ -32,7 +32,7 @@ func armFile(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func
 		return nil, err
 	}
 	if !fault.Hurried(ctx) {
-		t.before, _ = n.FileOps(ctx) // after an error, Similar treats all calls as made after the trigger was armed
+		t.countsWhenArmed, _ = n.FileOps(ctx) // after an error, Similar treats all calls as made after the trigger was armed
 	}
 	return t, nil
 }
@@ -44,19 +44,19 @@ func describeCall(op, file, to string) string {
 	return op + " of " + file
 }
 
-func (t *fileTrigger) Release(ctx context.Context) { t.matched = t.release(ctx) }
+func (t *fileTrigger) Release(ctx context.Context) { t.matchCount = t.release(ctx) }
 
 func (t *fileTrigger) Similar(ctx context.Context) []string {
 	if fault.Hurried(ctx) {
-		return describeTooFew(t.matched, t.want.Nth)
+		return describeTooFew(t.matchCount, t.spec.Nth)
 	}
-	now, _ := t.n.FileOps(ctx) // the error is ignored, because an unresponsive sandbox is reported elsewhere
-	return append(describeTooFew(t.matched, t.want.Nth), similarCalls(t.want, t.before, now)...)
+	now, _ := t.node.FileOps(ctx) // the error is ignored, because an unresponsive sandbox is reported elsewhere
+	return append(describeTooFew(t.matchCount, t.spec.Nth), describeSimilarCalls(t.spec, t.countsWhenArmed, now)...)
 }
 
 // describeSimilarCalls describes the kinds of file operation that are counted in now, ordered by their similarity to
 // want, most similar first. before holds the counts from when the trigger was armed.
-func similarCalls(want *plan.Trigger, before, now []faultfs.Tally) (out []string) {
+func describeSimilarCalls(want *plan.Trigger, before, now []faultfs.Tally) (out []string) {
 	count := map[faultfs.Kind]int64{}
 	var kinds []faultfs.Kind
 	kindOf := func(t faultfs.Tally) faultfs.Kind {

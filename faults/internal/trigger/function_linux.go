@@ -20,13 +20,13 @@ const maxFunctions = 16
 
 // A functionTrigger stops the node's process at the entry of a function.
 type functionTrigger struct {
-	n           *cluster.Node
-	want        *plan.Trigger
-	programs    []*symbols.Program
-	names       []string
-	trap        *uprobe.Trap
-	faultPauses bool // true if the fault sends SIGSTOP itself, so that healing the fault resumes the process
-	calls       int
+	node          *cluster.Node
+	spec          *plan.Trigger
+	programs      []*symbols.Program
+	functionNames []string
+	trap          *uprobe.Trap
+	faultPauses   bool // true if the fault sends SIGSTOP itself, so that healing the fault resumes the process
+	callCount     int
 }
 
 // prepareFunctions reads the symbols of the nodes' programs while they are running, because a trigger may later be
@@ -56,8 +56,8 @@ func (ts *Triggers) programsOf(n *cluster.Node) []*symbols.Program {
 	return slices.Clone(ts.programsByNode[n.Name()])
 }
 
-func (ts *Triggers) armFunction(n *cluster.Node, f plan.Fault, fire func(string)) (_ fault.Armed, err error) {
-	t := &functionTrigger{n: n, want: f.When, programs: ts.programsOf(n), faultPauses: f.Provider == "sigstop"}
+func (ts *Triggers) armFunctionTrigger(n *cluster.Node, f plan.Fault, fire func(string)) (_ fault.Armed, err error) {
+	t := &functionTrigger{node: n, spec: f.When, programs: ts.programsOf(n), faultPauses: f.Provider == "sigstop"}
 	var sites []uprobe.Site
 	for _, p := range t.programs {
 		entries, err := p.Entries(f.When.Function)
@@ -65,7 +65,7 @@ func (ts *Triggers) armFunction(n *cluster.Node, f plan.Fault, fire func(string)
 			return nil, &fault.NoEventError{Why: n.Name() + ": " + err.Error()}
 		}
 		for _, e := range entries {
-			t.names = append(t.names, e.Name)
+			t.functionNames = append(t.functionNames, e.Name)
 			sites = append(sites, uprobe.Site{Path: p.Path(), Offset: e.Offset})
 		}
 	}
@@ -78,19 +78,19 @@ func (ts *Triggers) armFunction(n *cluster.Node, f plan.Fault, fire func(string)
 				"headers have no address",
 		}
 	case len(sites) > maxFunctions:
-		return nil, &fault.NoEventError{Similar: t.names, Why: fmt.Sprintf(
+		return nil, &fault.NoEventError{Similar: t.functionNames, Why: fmt.Sprintf(
 			"%d functions have that name (at most %d); write more of it", len(sites), maxFunctions)}
 	}
-	t.trap, err = uprobe.Stop(n.InitPid(), sites, f.When.Nth, func(site int) { fire("call of " + t.names[site]) })
+	t.trap, err = uprobe.Stop(n.InitPid(), sites, f.When.Nth, func(site int) { fire("call of " + t.functionNames[site]) })
 	return t, err
 }
 
 func (t *functionTrigger) Release(context.Context) {
 	for _, count := range []func() int{t.trap.Disarm, t.trap.Close} {
-		before := t.calls
-		t.calls = count()
-		if before < t.want.Nth && t.calls >= t.want.Nth && !t.faultPauses {
-			pids, _ := t.n.Pids() // the fault may have killed the processes
+		before := t.callCount
+		t.callCount = count()
+		if before < t.spec.Nth && t.callCount >= t.spec.Nth && !t.faultPauses {
+			pids, _ := t.node.Pids() // the fault may have killed the processes
 			for _, pid := range pids {
 				_ = syscall.Kill(pid, syscall.SIGCONT)
 			}
@@ -99,10 +99,10 @@ func (t *functionTrigger) Release(context.Context) {
 }
 
 func (t *functionTrigger) Similar(context.Context) []string {
-	if t.calls > 0 {
-		return describeTooFew(t.calls, t.want.Nth)
+	if t.callCount > 0 {
+		return describeTooFew(t.callCount, t.spec.Nth)
 	}
-	return append([]string{t.names[0] + " exists, but was not called"}, t.similarFunctions()...)
+	return append([]string{t.functionNames[0] + " exists, but was not called"}, t.similarFunctions()...)
 }
 
 // similarFunctions describes the other functions whose names are similar to the requested name, with the most similar
@@ -116,8 +116,8 @@ func (t *functionTrigger) similarFunctions() (out []string) {
 	for _, p := range t.programs {
 		for name := range p.Names() {
 			short := path.Base(name)
-			if s := similarity(t.want.Function, short); s >= 0.5 && !slices.Contains(t.names, name) {
-				all = append(all, scored{name, s + similarity(short, t.want.Function)/2})
+			if s := similarity(t.spec.Function, short); s >= 0.5 && !slices.Contains(t.functionNames, name) {
+				all = append(all, scored{name, s + similarity(short, t.spec.Function)/2})
 			}
 		}
 	}

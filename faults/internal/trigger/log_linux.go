@@ -26,12 +26,12 @@ const (
 
 // A logTrigger follows a node's stdout and stderr. Unlike the other triggers, it does not block the node when it fires.
 type logTrigger struct {
-	want    *plan.Trigger
-	pattern *regexp.Regexp
-	logs    []*logFile
-	stop    context.CancelFunc
-	done    chan struct{}
-	matched int
+	spec       *plan.Trigger
+	pattern    *regexp.Regexp
+	logs       []*logFile
+	stop       context.CancelFunc
+	done       chan struct{}
+	matchCount int
 }
 
 // A logFile is a log file that is read as it grows.
@@ -40,15 +40,15 @@ type logFile struct {
 	armedOffset int64 // the file's size when the trigger was armed
 	file        *os.File
 	reader      *bufio.Reader
-	partial     []byte // the part of an unfinished line that has been read so far
+	partialLine []byte // the part of an unfinished line that has been read so far
 }
 
-func armLog(n *cluster.Node, want *plan.Trigger, fire func(string)) (fault.Armed, error) {
+func armLogTrigger(n *cluster.Node, want *plan.Trigger, fire func(string)) (fault.Armed, error) {
 	return followLogs(want, fire, filepath.Join(n.Dir(), "stdout.log"), filepath.Join(n.Dir(), "stderr.log"))
 }
 
 func followLogs(want *plan.Trigger, fire func(string), paths ...string) (_ fault.Armed, err error) {
-	t := &logTrigger{want: want, done: make(chan struct{})}
+	t := &logTrigger{spec: want, done: make(chan struct{})}
 	expr := secret.Pattern(regexp.QuoteMeta(want.Log) + "|(?:" + want.Log + ")")
 	if t.pattern, err = regexp.Compile(expr); err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func followLogs(want *plan.Trigger, fire func(string), paths ...string) (_ fault
 	go func() {
 		defer close(t.done)
 		defer t.close()
-		for !t.scan(ctx, fire) && fault.Sleep(ctx, logPollInterval) {
+		for !t.scanNewLines(ctx, fire) && fault.Sleep(ctx, logPollInterval) {
 		}
 	}()
 	return t, nil
@@ -80,19 +80,19 @@ func (t *logTrigger) close() {
 }
 
 // scanNewLines reads the lines that were appended to the logs, and reports whether the trigger fired.
-func (t *logTrigger) scan(ctx context.Context, fire func(string)) bool {
+func (t *logTrigger) scanNewLines(ctx context.Context, fire func(string)) bool {
 	for _, l := range t.logs {
 		for ctx.Err() == nil {
 			part, err := l.reader.ReadSlice('\n')
-			l.partial = append(l.partial, part...)
-			if err != nil && len(l.partial) < maxLineBytes {
+			l.partialLine = append(l.partialLine, part...)
+			if err != nil && len(l.partialLine) < maxLineBytes {
 				break
 			}
-			line := strings.TrimRight(string(l.partial), "\r\n")
-			l.partial = l.partial[:0]
+			line := strings.TrimRight(string(l.partialLine), "\r\n")
+			l.partialLine = l.partialLine[:0]
 			if at := t.pattern.FindStringIndex(line); at != nil {
-				t.matched++
-				if t.matched == t.want.Nth {
+				t.matchCount++
+				if t.matchCount == t.spec.Nth {
 					fire("log line: " + excerpt(line, at[1]))
 					return true
 				}
@@ -131,12 +131,12 @@ func (t *logTrigger) Similar(context.Context) []string {
 	var forms []*form
 	byText := map[string]*form{}
 	for _, l := range t.logs {
-		text, at := tail(l.path)
+		text, at := readTail(l.path)
 		for line := range strings.Lines(text) {
 			key := numberPattern.ReplaceAllString(line, "0")
 			if byText[key] == nil {
 				f := &form{line: strings.TrimSpace(line)}
-				f.score, f.end = bestMatch(t.want.Log, f.line)
+				f.score, f.end = bestMatch(t.spec.Log, f.line)
 				byText[key] = f
 				forms = append(forms, f)
 			}
@@ -147,7 +147,7 @@ func (t *logTrigger) Similar(context.Context) []string {
 		}
 	}
 	sortByScore(forms, func(f *form) float64 { return f.score + 0.1*float64(min(f.countSinceArmed, 1)) })
-	out := describeTooFew(t.matched, t.want.Nth)
+	out := describeTooFew(t.matchCount, t.spec.Nth)
 	for _, f := range forms {
 		when := "only before the trigger was armed"
 		if f.countSinceArmed > 0 {
@@ -171,7 +171,7 @@ func bestMatch(want, line string) (score float64, end int) {
 }
 
 // readTail returns the last [logTailBytes] bytes of a file and their offset. It returns "" if the file cannot be read.
-func tail(path string) (text string, from int64) {
+func readTail(path string) (text string, from int64) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", 0

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestLogTriggerCountsWholeNewLines(t *testing.T) {
+func TestLogTriggerMatchesOnlyCompleteLinesWrittenAfterArming(t *testing.T) {
 	log, err := os.Create(filepath.Join(t.TempDir(), "stderr.log"))
 	if err != nil {
 		t.Fatal(err)

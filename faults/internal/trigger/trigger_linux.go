@@ -51,11 +51,11 @@ func (ts *Triggers) Arm(ctx context.Context, f plan.Fault, node string, fire fun
 	case !ok:
 		return nil, fmt.Errorf("%s is not a node", node)
 	case f.When.Log != "":
-		return armLog(n, f.When, fire)
+		return armLogTrigger(n, f.When, fire)
 	case f.When.Function != "":
-		return ts.armFunction(n, f, fire)
+		return ts.armFunctionTrigger(n, f, fire)
 	}
-	return armFile(ctx, n, f.When, fire)
+	return armFileTrigger(ctx, n, f.When, fire)
 }
 
 // sortByScore sorts events by their score, highest first.
