@@ -56,8 +56,8 @@ func (st *fakeRun) simulateStore(clients int, reply func(o *history.Op) (int64, 
 	st.event(run.LoadEnded).Data["unsent"] = unsent
 }
 
-// withLatencyDuringFault returns a function that modifies a run: it replays the load with four clients, and with the given
-// latency during the fault.
+// withLatencyDuringFault returns a function that modifies a run: it replays the load with four clients, and with the
+// given latency during the fault.
 func withLatencyDuringFault(latency int64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		st.simulateStore(4, func(o *history.Op) (int64, history.Outcome) {
@@ -79,8 +79,8 @@ func refuseLatePuts(st *fakeRun) {
 	})
 }
 
-// withStalledSingleQueueStore returns a function that modifies a run: it moves the fault to the period from 2 s to 4 s, and
-// replays the load against a store that serves one queue in order. The store stalls from 2 s until resumeAt.
+// withStalledSingleQueueStore returns a function that modifies a run: it moves the fault to the period from 2 s to 4 s,
+// and replays the load against a store that serves one queue in order. The store stalls from 2 s until resumeAt.
 func withStalledSingleQueueStore(serviceTime, resumeAt int64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		for i := range st.events {
@@ -101,8 +101,8 @@ func withStalledSingleQueueStore(serviceTime, resumeAt int64) func(*fakeRun) {
 	}
 }
 
-// withOOMKill returns a function that sets the kind of a run's fault, and adds an OOM kill on n2 at the given time. limit
-// is the memory limit that was reached, in bytes, or 0 if the host ran out of memory.
+// withOOMKill returns a function that sets the kind of a run's fault, and adds an OOM kill on n2 at the given time.
+// limit is the memory limit that was reached, in bytes, or 0 if the host ran out of memory.
 func withOOMKill(fault string, at, limit int64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		st.plan.Faults[0].Kind = fault
@@ -119,8 +119,8 @@ func withClientCrashAtOp(op int) func(*fakeRun) {
 	}
 }
 
-// withCPUThrottlingFrom returns a function that records 3 s from start in which an outer CPU quota throttled brownout for the
-// given fraction of the time.
+// withCPUThrottlingFrom returns a function that records 3 s from start in which an outer CPU quota throttled brownout
+// for the given fraction of the time.
 func withCPUThrottlingFrom(start int64, share float64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		part := run.HostPart{Still: run.Still{Start: start, End: start + 3*s}, Throttled: share, Quota: "the quota"}

@@ -20,10 +20,10 @@ func (rec *record) countTimedOutRequests(s span) (n int) {
 	return n
 }
 
-// wasDrainingBacklog reports whether the store spent p, a period without acknowledged writes, working through requests that
-// had already timed out. The first replies after p have waited in the store's queue, so they arrive at the store's full
-// rate. At that rate, serving the timed-out requests must take at least half of p. In contrast, a store that was stuck
-// replies to all waiting requests at once, or only to new requests.
+// wasDrainingBacklog reports whether the store spent p, a period without acknowledged writes, working through requests
+// that had already timed out. The first replies after p have waited in the store's queue, so they arrive at the store's
+// full rate. At that rate, serving the timed-out requests must take at least half of p. In contrast, a store that was
+// stuck replies to all waiting requests at once, or only to new requests.
 func (rec *record) wasDrainingBacklog(p run.Progress) bool {
 	timeout := int64(rec.plan.Load.Timeout)
 	lastAck := int64(0) // time of the last acknowledgement before p
@@ -72,7 +72,8 @@ func (rec *record) firstDisruptionTime() int64 {
 	return first
 }
 
-// timeToFirstFinalRead returns the time from the end of the load to the first successful final read, or 0 if that is unknown.
+// timeToFirstFinalRead returns the time from the end of the load to the first successful final read, or 0 if that is
+// unknown.
 func (rec *record) timeToFirstFinalRead() int64 {
 	if e, ok := rec.lastEvent(run.LoadEnded); ok {
 		return max(rec.history.firstFinalReadAt-e.T, 0)

@@ -18,15 +18,16 @@ import (
 // the host may have caused the failure. The limits are far higher than those for latencies, because brownout waits many
 // times longer than a correct store needs.
 const (
-	// maxLostShareOfRecoveryWait limits the fraction of the wait in which a node or brownout was stopped, or waited for a CPU or
-	// the disk.
+	// maxLostShareOfRecoveryWait limits the fraction of the wait in which a node or brownout was stopped, or waited for
+	// a CPU or the disk.
 	maxLostShareOfRecoveryWait = 0.50
-	// maxOtherCPUShareInRecoveryWait limits the share of the host's CPU time that other programs used. It applies only if the time
-	// that the nodes waited for a CPU is unknown.
+	// maxOtherCPUShareInRecoveryWait limits the share of the host's CPU time that other programs used. It applies only
+	// if the time that the nodes waited for a CPU is unknown.
 	maxOtherCPUShareInRecoveryWait = 0.75
 )
 
-// readStoreAndNodeFailures records in rec whether the store failed to start or recover, and which nodes exited unexpectedly.
+// readStoreAndNodeFailures records in rec whether the store failed to start or recover, and which nodes exited
+// unexpectedly.
 func (rec *record) readStoreAndNodeFailures(fsys fs.FS) {
 	for _, e := range rec.events {
 		switch {
@@ -65,8 +66,8 @@ func isUnexpectedExit(e run.Event) bool {
 	return err == nil && !d.Expected
 }
 
-// convertLegacyFailure converts the event that older runs record for a store that did not recover. Those runs did not measure
-// the host during the wait, so the measurements from the end of the load are used instead.
+// convertLegacyFailure converts the event that older runs record for a store that did not recover. Those runs did not
+// measure the host during the wait, so the measurements from the end of the load are used instead.
 func (rec *record) convertLegacyFailure(fsys fs.FS, e run.Event) *run.FailureData {
 	d := &run.FailureData{Still: run.Still{Start: rec.loadEnd(), End: e.T}, Stage: run.AtReady}
 	d.CPUWait = maxCPUWaitShare(fsys, rec.loadEnd()-int64(hangThreshold))
@@ -107,8 +108,8 @@ func maxCPUWaitShare(fsys fs.FS, from int64) (maxShare *float64) {
 	return maxShare
 }
 
-// judgeStoreFailure judges a store that did not start or recover. It returns either the failure, or the reason why the run
-// is inconclusive instead. runProblem is the reason why the run did not go as planned, if any; see
+// judgeStoreFailure judges a store that did not start or recover. It returns either the failure, or the reason why the
+// run is inconclusive instead. runProblem is the reason why the run did not go as planned, if any; see
 // [judgement.findRunProblem].
 func (j *judgement) judgeStoreFailure(runProblem finding) (failed, inconclusive finding) {
 	f := j.rec.testbed.storeFailure
@@ -240,9 +241,9 @@ func hostExcuse(f *run.FailureData) finding {
 	)
 }
 
-// findUnhealedFault returns a finding for the first fault that may still be active. If a fault ends a process, its probe
-// waits for the node to reply, and so cannot verify the heal while the node stays broken. For such a fault, the start
-// of a new process proves that the fault was healed.
+// findUnhealedFault returns a finding for the first fault that may still be active. If a fault ends a process, its
+// probe waits for the node to reply, and so cannot verify the heal while the node stays broken. For such a fault, the
+// start of a new process proves that the fault was healed.
 func (j *judgement) findUnhealedFault() finding {
 	for _, f := range j.res.Faults {
 		if !j.rec.faultFired(f.ID) || f.Healed == run.HealedYes {

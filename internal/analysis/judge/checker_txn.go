@@ -20,8 +20,8 @@ func newTxnChecker(r Run) checker.Checker {
 	return txn.New(txn.Options{Levels: levels, Durability: true, NeedOverlap: true})
 }
 
-// defaultIsolationLevel returns the isolation level that the store documents, or else the weakest level that the requested SQL
-// level can mean.
+// defaultIsolationLevel returns the isolation level that the store documents, or else the weakest level that the
+// requested SQL level can mean.
 func defaultIsolationLevel(r Run) txn.Level {
 	if g := r.Manifest.Target.Guarantees; g != nil && g.Isolation != "" {
 		return txn.Level(g.Isolation)

@@ -36,8 +36,8 @@ func watchOptions(r Run) watch.Options {
 	return opt
 }
 
-// findSilentDisconnects returns the periods in which a client's connection to a node may have been lost without the client
-// receiving an error.
+// findSilentDisconnects returns the periods in which a client's connection to a node may have been lost without the
+// client receiving an error.
 func findSilentDisconnects(r Run) (all []watch.Cut) {
 	started := map[string]run.Event{} // the event that started each fault or action, by its id
 	active := map[string][]int{}      // for each active fault or action id, the indexes of its elements in all
@@ -70,13 +70,13 @@ func findSilentDisconnects(r Run) (all []watch.Cut) {
 	return all
 }
 
-// minDisconnectingLossPercent is the lowest packet loss, in percent, at which TCP's retransmission backoff can last longer
-// than the timeout after which a watch counts as stalled.
+// minDisconnectingLossPercent is the lowest packet loss, in percent, at which TCP's retransmission backoff can last
+// longer than the timeout after which a watch counts as stalled.
 const minDisconnectingLossPercent = 20
 
-// silentlyDisconnectedNode returns the node whose client connections a fault can break without the clients receiving an error.
-// start is the event that started the fault, and site is the node or link that the fault acts on. ok is false for a
-// process kill or a connection reset, for example, because the client receives an error.
+// silentlyDisconnectedNode returns the node whose client connections a fault can break without the clients receiving an
+// error. start is the event that started the fault, and site is the node or link that the fault acts on. ok is false
+// for a process kill or a connection reset, for example, because the client receives an error.
 func silentlyDisconnectedNode(start run.Event, site string) (node string, ok bool) {
 	// These faults do not break TCP connections.
 	if start.Requested["protocol"] == "udp" || start.Requested["icmp"] == true {

@@ -132,7 +132,8 @@ func convertConsistency(c checker.Result) run.Consistency {
 	return out
 }
 
-// convertConsistencyLevels converts the checker's results for the weaker consistency levels. It returns nil if err is set.
+// convertConsistencyLevels converts the checker's results for the weaker consistency levels. It returns nil if err is
+// set.
 func convertConsistencyLevels(all []checker.Level, err error) (out []run.Level) {
 	convert := func(g checker.Guarantee) run.Guarantee {
 		v := verdictUnknown
@@ -158,8 +159,8 @@ func convertConsistencyLevels(all []checker.Level, err error) (out []run.Level) 
 	return out
 }
 
-// newReadModeLabeler returns a function that labels a read with the target's read mode and the role of the node that served it,
-// such as "readindex by the leader".
+// newReadModeLabeler returns a function that labels a read with the target's read mode and the role of the node that
+// served it, such as "readindex by the leader".
 func (rec *record) newReadModeLabeler() func(*history.Op) string {
 	reads := cmp.Or(rec.plan.Target.Config["reads"], rec.manifest.Target.Config["reads"])
 	if reads == "" && rec.plan.Target.Kind == "kvserver" {

@@ -30,8 +30,8 @@ func (c *clientCrashes) add(o *history.Op) {
 	}
 }
 
-// findClientCrash returns a finding that describes the crashes of the client program, if any. invalidatesRun is true if the
-// program crashed while the store was healthy. A program that crashes only on the errors that a fault causes is
+// findClientCrash returns a finding that describes the crashes of the client program, if any. invalidatesRun is true if
+// the program crashed while the store was healthy. A program that crashes only on the errors that a fault causes is
 // restarted, so the run can still pass.
 func (rec *record) findClientCrash() (f finding, invalidatesRun bool) {
 	if c := rec.history.clientCrashes; c.count > 0 {

@@ -18,8 +18,8 @@ type Deadline struct {
 	outages func() map[shardReadsOrWrites][]outage
 }
 
-// A shardReadsOrWrites identifies either the reads or the writes of one shard. Each can be unavailable independently of the
-// others.
+// A shardReadsOrWrites identifies either the reads or the writes of one shard. Each can be unavailable independently of
+// the others.
 type shardReadsOrWrites struct {
 	shard int
 	reads bool

@@ -83,9 +83,10 @@ func (rec *record) findDisturbances() []disturbance {
 	return out
 }
 
-// maxCPUBurstNanos is the longest CPU contention, in ns, that counts as a complete stall, because other programs may have used
-// all CPUs at once for such a short time. Longer contention counts as a slowdown in proportion to the CPU time that it
-// took. The same duration is used as the tolerance for effects that occur shortly after a fault or an OOM kill.
+// maxCPUBurstNanos is the longest CPU contention, in ns, that counts as a complete stall, because other programs may
+// have used all CPUs at once for such a short time. Longer contention counts as a slowdown in proportion to the CPU
+// time that it took. The same duration is used as the tolerance for effects that occur shortly after a fault or an OOM
+// kill.
 const maxCPUBurstNanos = int64(1e9)
 
 // cpuDisturbances returns the periods in which other programs or the hypervisor took too much of the host's CPU time.
@@ -351,9 +352,9 @@ func (c *correction) measurableTime(spans []metric.Span) (ns int64) {
 	return ns
 }
 
-// findDecisiveDisturbance returns a disturbance that may have changed the verdict v of an expectation, or the zero value if
-// there is none. A disturbance does not count if it lies outside the expectation's periods, or if it is too short to
-// move the measured value past the limit.
+// findDecisiveDisturbance returns a disturbance that may have changed the verdict v of an expectation, or the zero
+// value if there is none. A disturbance does not count if it lies outside the expectation's periods, or if it is too
+// short to move the measured value past the limit.
 func (j *judgement) findDecisiveDisturbance(p expectation, v run.Verdict) disturbance {
 	all := j.rec.index().disturbances()
 	if p.err != nil || len(all) == 0 {
@@ -476,7 +477,7 @@ func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
 			slow = base
 		}
 		// CPU contention adds latency at any load. However, it causes errors only through an overload or through a
-		// stall, and decisiveDisturbance has already looked for stalls.
+		// stall, and findDecisiveDisturbance has already looked for stalls.
 		harmless := p.countsErrors() && j.rec.fitsOnOneCPU(mergeSpans(slow))
 		if n, ok := j.rec.measureCPUContention(mergeSpans(slow)); ok && !harmless {
 			d = disturbance{source: sourceHostCPU, why: n.why, cause: n.NoiseCause}

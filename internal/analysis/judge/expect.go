@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A expectationSubject is what an expectation measures. It determines which disturbances can make the expectation inconclusive.
+// An expectationSubject is what an expectation measures. It determines which disturbances can make the expectation
+// inconclusive.
 type expectationSubject int
 
 const (
@@ -81,9 +82,9 @@ func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 	return e, true
 }
 
-// adjustedForTelemetry returns the judgement with which to evaluate p. That is j itself, unless p is about a telemetry series that
-// was below the limit despite the disturbances; then it is a copy of j without the disturbance correction. The
-// correction drops the disturbed samples, which is unnecessary in that case, because a slow host can only raise
+// adjustedForTelemetry returns the judgement with which to evaluate p. That is j itself, unless p is about a telemetry
+// series that was below the limit despite the disturbances; then it is a copy of j without the disturbance correction.
+// The correction drops the disturbed samples, which is unnecessary in that case, because a slow host can only raise
 // durations and lag.
 func (j *judgement) adjustedForTelemetry(p expectation) *judgement {
 	if p.Check != expect.Telemetry || j.rec.correction == nil || p.Limit.Form == metric.Ratio {

@@ -125,8 +125,8 @@ func regainedFraction(before, slow, fixed *run.Pace) (lost string, share *float6
 	return "", nil
 }
 
-// verifyLoadReduction verifies a load.thin fix, which reduces the load. It checks that less load was offered from the end of
-// the fix to the time until, and records the outcome in f.
+// verifyLoadReduction verifies a load.thin fix, which reduces the load. It checks that less load was offered from the
+// end of the fix to the time until, and records the outcome in f.
 func (rec *record) verifyLoadReduction(f *run.Fix, until int64) {
 	share := float64(0)
 	for _, p := range rec.plan.Fixes {

@@ -12,8 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// assessGuarantees compares the run's violations with the guarantees that the store documents. It returns nil if the run
-// did not record any guarantees. If there are several anomalies, one that breaks a guarantee takes precedence.
+// assessGuarantees compares the run's violations with the guarantees that the store documents. It returns nil if the
+// run did not record any guarantees. If there are several anomalies, one that breaks a guarantee takes precedence.
 func (j *judgement) assessGuarantees() *run.Breach {
 	g := j.rec.manifest.Target.Guarantees
 	if g == nil {
@@ -115,7 +115,8 @@ func (j *judgement) assessUnwrittenValue(g *run.Guarantees, at int64) run.Breach
 		at)
 }
 
-// assessAgainstGuarantee decides whether an anomaly at the given time breaks the documented guarantee c, and explains why.
+// assessAgainstGuarantee decides whether an anomaly at the given time breaks the documented guarantee c, and explains
+// why.
 func (j *judgement) assessAgainstGuarantee(c run.Claim, at int64) run.Breach {
 	switch c.Promised {
 	case run.PromisedNo:
@@ -155,8 +156,8 @@ func (rec *record) isWipeBeforeLoad(t int64) bool {
 	return len(exited) >= rec.plan.Target.Nodes
 }
 
-// describeGuaranteeVoidingEvent describes the first event, up to the time at, after which the guarantee c does not apply, and gives the
-// reason. It returns "" if there is no such event.
+// describeGuaranteeVoidingEvent describes the first event, up to the time at, after which the guarantee c does not
+// apply, and gives the reason. It returns "" if there is no such event.
 func (rec *record) describeGuaranteeVoidingEvent(c run.Claim, at int64) string {
 	for _, e := range rec.index().sortedEvents {
 		name := cmp.Or(e.Fix, e.Fault) + " " + e.Kind

@@ -13,8 +13,9 @@ import (
 	"brownout/internal/run"
 )
 
-// A txnHistoryFile receives the operations of a history in brownout's own format. The first operation determines whether the
-// history consists of transactions. Transactions go directly to their checker, without being copied or sorted.
+// A txnHistoryFile receives the operations of a history in brownout's own format. The first operation determines
+// whether the history consists of transactions. Transactions go directly to their checker, without being copied or
+// sorted.
 type txnHistoryFile struct {
 	format    historyformat.Options
 	addOther  func(*history.Op) // receives the operations if the history is not transactional

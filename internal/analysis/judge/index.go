@@ -12,8 +12,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// An recordIndex caches data that is derived from a record and needed in many places, so that the time to judge a run stays
-// linear in the number of faults and events. The cached data does not depend on a [correction].
+// A recordIndex caches data that is derived from a record and needed in many places, so that the time to judge a run
+// stays linear in the number of faults and events. The cached data does not depend on a [correction].
 type recordIndex struct {
 	sortedEvents  []run.Event            // events by time; equal times keep the file's order
 	byFault       map[string][]run.Event // events of each fault id, by time
@@ -106,8 +106,8 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 	return out
 }
 
-// isFaultActive reports whether a fault of one of the given families was active on a node ("" for any node) at some time
-// in s.
+// isFaultActive reports whether a fault of one of the given families was active on a node ("" for any node) at some
+// time in s.
 func (rec *record) isFaultActive(node string, s run.Still, families []string) bool {
 	all := rec.index().activeFaults()
 	// at is a node, or a link such as "n1>n2".

@@ -6,8 +6,8 @@ import (
 	"brownout/internal/run"
 )
 
-// countInstantFaultOverlaps handles instantaneous faults, such as a connection reset, that occurred while no operation was
-// in flight. It counts the next operation as overlapping the fault, because such a fault affects the next operation
+// countInstantFaultOverlaps handles instantaneous faults, such as a connection reset, that occurred while no operation
+// was in flight. It counts the next operation as overlapping the fault, because such a fault affects the next operation
 // that uses the connection, the cache or the process.
 func (rec *record) countInstantFaultOverlaps(faults []run.Fault) {
 	for i := range faults {

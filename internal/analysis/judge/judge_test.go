@@ -156,8 +156,8 @@ func mustJudge(t *testing.T, fsys fs.FS) run.Result {
 	return res
 }
 
-// goldenRunEdits maps the name of each run in testdata to the function that turns a healthy run into that run. There is one
-// run for each verdict.
+// goldenRunEdits maps the name of each run in testdata to the function that turns a healthy run into that run. There is
+// one run for each verdict.
 var goldenRunEdits = map[string]func(*fakeRun){
 	"pass": func(*fakeRun) {},
 	"fail": func(st *fakeRun) {
@@ -221,7 +221,8 @@ func TestJudgeMatchesGoldenResults(t *testing.T) {
 	}
 }
 
-// wantReasons maps the names of some cases of TestJudgeReturnsVerdictAndReasonForEachKindOfRun to their expected reason codes.
+// wantReasons maps the names of some cases of TestJudgeReturnsVerdictAndReasonForEachKindOfRun to their expected reason
+// codes.
 var wantReasons = map[string]run.Reason{
 	"a healthy run passes":                                             run.Held,
 	"an expectation is missed":                                         run.Missed,
@@ -790,8 +791,8 @@ func TestDetectsWhetherSlowPhaseMakesExpectationHarderToMeet(t *testing.T) {
 	}
 }
 
-// crashNodeAfterExternalRevert marks the run's fault, which is on n2, as reverted by another program, and then adds a crash of the
-// given node.
+// crashNodeAfterExternalRevert marks the run's fault, which is on n2, as reverted by another program, and then adds a
+// crash of the given node.
 func crashNodeAfterExternalRevert(st *fakeRun, node string) {
 	e := st.event(run.FaultMeasured)
 	e.Bit, e.Measured = run.BitNo, run.Undone.Mark(e.Measured)

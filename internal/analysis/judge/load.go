@@ -19,19 +19,22 @@ import (
 const (
 	// maxGeneratorLateness is the maximum p99 of the load generator's own delay in sending operations.
 	maxGeneratorLateness = 10 * time.Millisecond
-	// maxGeneratorLatenessFraction raises maxGeneratorLateness to this fraction of the baseline's p99 latency of puts, if that is larger.
+	// maxGeneratorLatenessFraction raises maxGeneratorLateness to this fraction of the baseline's p99 latency of puts,
+	// if that is larger.
 	maxGeneratorLatenessFraction = 0.5
 	// maxDroppedShare is the maximum fraction of the operations that were due but never sent.
 	maxDroppedShare = 0.001
-	// maxOtherProgramsCPUShare is the share of the CPU time that other programs may use in a phase. Above it, no timing is
-	// trusted.
+	// maxOtherProgramsCPUShare is the share of the CPU time that other programs may use in a phase. Above it, no timing
+	// is trusted.
 	maxOtherProgramsCPUShare = 0.30
-	// busyOtherProgramsCPUShare is the share of the CPU time above which other programs may explain a missed expectation.
+	// busyOtherProgramsCPUShare is the share of the CPU time above which other programs may explain a missed
+	// expectation.
 	busyOtherProgramsCPUShare = 0.15
-	// maxStolenCPUShare is the maximum fraction of the demanded CPU time that the hypervisor may steal. At 0.5, work takes
-	// twice as long.
+	// maxStolenCPUShare is the maximum fraction of the demanded CPU time that the hypervisor may steal. At 0.5, work
+	// takes twice as long.
 	maxStolenCPUShare = 0.50
-	// busyStolenCPUShare is the fraction of the demanded CPU time above which CPU steal may explain a missed expectation.
+	// busyStolenCPUShare is the fraction of the demanded CPU time above which CPU steal may explain a missed
+	// expectation.
 	busyStolenCPUShare = 0.15
 	// maxDiskStalledShare is the maximum fraction of a phase in which the host's disk may stall. More can change a p99.
 	maxDiskStalledShare = 0.01
@@ -153,8 +156,8 @@ var (
 	diskStallingFaultFamilies = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
 )
 
-// isJudgedPhaseWithoutFaults reports whether a phase affects the verdict, and no fault of the given families can explain why
-// the host was slow in that phase.
+// isJudgedPhaseWithoutFaults reports whether a phase affects the verdict, and no fault of the given families can
+// explain why the host was slow in that phase.
 func (rec *record) isJudgedPhaseWithoutFaults(phase string, families []string) bool {
 	return phase == "baseline" ||
 		(isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {

@@ -163,8 +163,8 @@ func (t *loadEntryTally) add(o *history.Op, stalls []run.Still) {
 	}
 }
 
-// verifyLoadEntry compares the operations in the history with those that the load entry p requests, and records the rates
-// and the outcome in e.
+// verifyLoadEntry compares the operations in the history with those that the load entry p requests, and records the
+// rates and the outcome in e.
 func (rec *record) verifyLoadEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntry) {
 	t := loadEntryTally{start: e.Start, end: e.End, requested: map[string]float64{}, observed: map[string]float64{}}
 	t.seconds = make([]struct{ requested, offered, sent float64 }, max(1, (e.End-e.Start)/1e9))
@@ -273,7 +273,8 @@ func (t *loadEntryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, reques
 	return mismatch
 }
 
-// findUnverifiedLoadEntry returns a finding for the first load entry that was not verified, or the zero finding if all were.
+// findUnverifiedLoadEntry returns a finding for the first load entry that was not verified, or the zero finding if all
+// were.
 func findUnverifiedLoadEntry(entries []run.LoadEntry) finding {
 	for _, e := range entries {
 		if e.Verified != run.BitYes {

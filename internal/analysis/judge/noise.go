@@ -18,8 +18,8 @@ const (
 	diskStalledMetric      = "disk_stalled"
 )
 
-// A noiseMeasurement is one measurement of interference on the host, such as the CPU use of other programs. It has a period, a
-// threshold and a message that describes it.
+// A noiseMeasurement is one measurement of interference on the host, such as the CPU use of other programs. It has a
+// period, a threshold and a message that describes it.
 type noiseMeasurement struct {
 	run.NoiseCause
 	why string
@@ -166,10 +166,10 @@ func (rec *record) busyHostExcuse() finding {
 	return finding{}
 }
 
-// measureCPUContention measures the CPU time that other programs, CPU steal or a CPU quota on brownout took in spans, and
-// reports whether it is enough to explain a missed expectation. It finds nothing in runs that did not record when
-// contention occurred. It is not used for met expectations: [judgement.findDecisiveDisturbance] finds those that were met
-// only because of contention.
+// measureCPUContention measures the CPU time that other programs, CPU steal or a CPU quota on brownout took in spans,
+// and reports whether it is enough to explain a missed expectation. It finds nothing in runs that did not record when
+// contention occurred. It is not used for met expectations: [judgement.findDecisiveDisturbance] finds those that were
+// met only because of contention.
 func (rec *record) measureCPUContention(spans []span) (noiseMeasurement, bool) {
 	if n, ok := rec.measureQuotaThrottling(spans, heavyThrottlingShare); ok {
 		return n, true

@@ -8,9 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
-// withPowerLossModelNote extends the reason for a violation or failure with a note on whether it occurs only under the strict
-// power loss model (`names: synced`), which reverts unsynced directory entries. Data loss under only that model is a
-// POSIX compliance gap, whereas data loss under the default model can happen on common file systems.
+// withPowerLossModelNote extends the reason for a violation or failure with a note on whether it occurs only under the
+// strict power loss model (`names: synced`), which reverts unsynced directory entries. Data loss under only that model
+// is a POSIX compliance gap, whereas data loss under the default model can happen on common file systems.
 func withPowerLossModelNote(v run.Verdict, f finding, faults []run.Fault) finding {
 	if v == run.Violation || (v == run.Fail && f.reason != run.Missed) {
 		f.why = joinReasons(f.why, describePowerLossModel(faults))
@@ -37,8 +37,8 @@ func faultsBeforeViolation(res *run.Result) []run.Fault {
 	return slices.DeleteFunc(slices.Clone(res.Faults), func(f run.Fault) bool { return f.Start > at })
 }
 
-// withStrictPowerLossCaveat notes that a guarantee was broken under the strict power loss model (`names: synced`), if that
-// model reverted directory entries that common file systems keep.
+// withStrictPowerLossCaveat notes that a guarantee was broken under the strict power loss model (`names: synced`), if
+// that model reverted directory entries that common file systems keep.
 func withStrictPowerLossCaveat(b run.Breach, faults []run.Fault) run.Breach {
 	strictOnly := func(f run.Fault) bool { n, _ := f.Measured["strict_only_n"].(float64); return n > 0 }
 	if b.Verdict == run.GuaranteeBroken && slices.ContainsFunc(faults, strictOnly) {
@@ -47,8 +47,8 @@ func withStrictPowerLossCaveat(b run.Breach, faults []run.Fault) run.Breach {
 	return b
 }
 
-// describePowerLossModel explains under which power loss model the run's data loss occurs: the strict model or the default
-// one. It returns "" if the run had no power loss, or did not record that information.
+// describePowerLossModel explains under which power loss model the run's data loss occurs: the strict model or the
+// default one. It returns "" if the run had no power loss, or did not record that information.
 func describePowerLossModel(faults []run.Fault) string {
 	var measured, strict, unmeasured, defaultModelLoses bool
 	var names, files string

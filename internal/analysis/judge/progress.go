@@ -198,8 +198,8 @@ func (s *writeGapTracker) endGap(at int64) {
 	s.current = run.Progress{}
 }
 
-// addCallsAndAcks updates the gaps with the times of write calls and acknowledgements. Both slices must be sorted. If a call and
-// an acknowledgement have the same time, the acknowledgement is processed first.
+// addCallsAndAcks updates the gaps with the times of write calls and acknowledgements. Both slices must be sorted. If a
+// call and an acknowledgement have the same time, the acknowledgement is processed first.
 func (s *writeGapTracker) addCallsAndAcks(calls, acks []int64) {
 	if len(acks) > 0 && !s.anyAck {
 		s.anyAck = true

@@ -15,8 +15,8 @@ const (
 	heavyThrottlingShare = 0.15 // More throttling than this lets queues grow, so it may explain any missed expectation.
 )
 
-// measureQuotaThrottling measures for which fraction of spans a CPU quota on brownout throttled it, and reports whether that
-// fraction exceeds limit. spans must be sorted and disjoint.
+// measureQuotaThrottling measures for which fraction of spans a CPU quota on brownout throttled it, and reports whether
+// that fraction exceeds limit. spans must be sorted and disjoint.
 func (rec *record) measureQuotaThrottling(spans []span, limit float64) (noiseMeasurement, bool) {
 	var all, lost float64
 	quota := ""

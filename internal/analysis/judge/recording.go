@@ -144,12 +144,12 @@ func (r *Recording) latencies(ops metric.Ops, service bool, spans []metric.Span)
 	}
 }
 
-// timeSliceHandoverNanos is the time, in ns, that is not measured at the start of a time slice when two clusters take turns.
-// The other cluster's last operations may still be in flight then.
+// timeSliceHandoverNanos is the time, in ns, that is not measured at the start of a time slice when two clusters take
+// turns. The other cluster's last operations may still be in flight then.
 const timeSliceHandoverNanos = int64(50 * time.Millisecond)
 
-// ownTimeSlices returns the parts of spans that lie in this load's time slices, when no other cluster was under load. It
-// returns spans unchanged if the load did not alternate with another load.
+// ownTimeSlices returns the parts of spans that lie in this load's time slices, when no other cluster was under load.
+// It returns spans unchanged if the load did not alternate with another load.
 func (rec *record) ownTimeSlices(spans []metric.Span) (own []metric.Span) {
 	turns := rec.plan.Load.Turns
 	if turns == nil {

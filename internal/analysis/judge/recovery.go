@@ -137,8 +137,8 @@ func firstEntryStart(res *run.Result, latest int64) int64 {
 	return latest
 }
 
-// markUnknownIfHostBusy returns r, with its class changed to unknown if r blames a loss of the store's capacity while the host
-// had less CPU time available than in the baseline.
+// markUnknownIfHostBusy returns r, with its class changed to unknown if r blames a loss of the store's capacity while
+// the host had less CPU time available than in the baseline.
 func (rec *record) markUnknownIfHostBusy(r run.Recovery, base run.Phase) *run.Recovery {
 	if r.SustainedBy != run.ByLostCapacity {
 		return &r
@@ -193,8 +193,8 @@ func (rec *record) reclassifyHang(res *run.Result) {
 	}
 }
 
-// newStoreQueueLengthFunc returns a function that gives the mean length of the store's longest internal queue in a part of
-// phase p. The function reads the telemetry on its first call, since few runs need it.
+// newStoreQueueLengthFunc returns a function that gives the mean length of the store's longest internal queue in a part
+// of phase p. The function reads the telemetry on its first call, since few runs need it.
 func newStoreQueueLengthFunc(fsys fs.FS, p run.Phase) func(start, end int64) (float64, bool) {
 	const step = int64(100e6)
 	type sum struct{ total, n float64 }

@@ -16,12 +16,13 @@ import (
 const (
 	// diskErrorFaultKind is the kind of the fault that makes a system call fail.
 	diskErrorFaultKind = "disk.error"
-	// maxOtherCPUShareInSearch is the share of the host's CPU time that other programs may use while a store has to recover.
+	// maxOtherCPUShareInSearch is the share of the host's CPU time that other programs may use while a store has to
+	// recover.
 	maxOtherCPUShareInSearch = 0.75
 )
 
-// markDiskErrorExitsExpected marks each node exit during a disk.error fault as expected. A store that exits after a failed system
-// call is correct, provided that it starts again and has kept all acknowledged writes.
+// markDiskErrorExitsExpected marks each node exit during a disk.error fault as expected. A store that exits after a
+// failed system call is correct, provided that it starts again and has kept all acknowledged writes.
 func markDiskErrorExitsExpected(events []run.Event) {
 	for i, e := range events {
 		if e.Type != run.NodeExited || !isUnexpectedExit(e) || !exitedDuringDiskError(events, e) {
@@ -93,9 +94,9 @@ func (rec *record) stalledTooLong(p run.Progress) bool {
 	return time.Duration(p.End-p.Start-rec.timeUntilLastNodeStart(p)) > limits.MaxStall
 }
 
-// timeUntilLastNodeStart returns the time from the start of a stall until the testbed last started a node during the stall. The
-// store is not to blame for that time: a node that exits after a failed system call stays down until the plan restarts
-// it, and a crash during a recovery makes the recovery start over.
+// timeUntilLastNodeStart returns the time from the start of a stall until the testbed last started a node during the
+// stall. The store is not to blame for that time: a node that exits after a failed system call stays down until the
+// plan restarts it, and a crash during a recovery makes the recovery start over.
 func (rec *record) timeUntilLastNodeStart(stall run.Progress) (held int64) {
 	for _, e := range rec.events {
 		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > hangThreshold {

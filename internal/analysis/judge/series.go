@@ -171,8 +171,8 @@ func (s *seriesScan) newSink(series run.Series, label string) run.Sink {
 	}
 }
 
-// newDifferenceSink returns a sink that passes the change between consecutive samples to emit. A counter that decreases is
-// assumed to have restarted from 0.
+// newDifferenceSink returns a sink that passes the change between consecutive samples to emit. A counter that decreases
+// is assumed to have restarted from 0.
 func newDifferenceSink(counter bool, emit func(from, to int64, delta float64)) run.Sink {
 	var at int64
 	last := math.NaN()
@@ -188,8 +188,8 @@ func newDifferenceSink(counter bool, emit func(from, to int64, delta float64)) r
 	}
 }
 
-// newFsyncSink returns a sink that adds a node's fsyncs to its histogram. Each fsync is attributed to the time at which it
-// started, as precisely as the samples allow.
+// newFsyncSink returns a sink that adds a node's fsyncs to its histogram. Each fsync is attributed to the time at which
+// it started, as precisely as the samples allow.
 func (s *seriesScan) newFsyncSink(series run.Series) run.Sink {
 	h := s.histogram(series.Node)
 	add := func(t int64, b bucket, n float64) {
@@ -280,8 +280,8 @@ func (s *seriesScan) readPrometheusSeries() error {
 	})
 }
 
-// newPrometheusSink returns the sink for a Prometheus series, or nil if the series does not have the wanted labels or does
-// not contribute to the statistic. cumulative reports whether the sink treats the series as a counter.
+// newPrometheusSink returns the sink for a Prometheus series, or nil if the series does not have the wanted labels or
+// does not contribute to the statistic. cumulative reports whether the sink treats the series as a counter.
 func (s *seriesScan) newPrometheusSink(
 	series run.Series, family string, wanted map[string]string,
 ) (_ run.Sink, cumulative bool) {
@@ -322,8 +322,8 @@ func (s *seriesScan) newPrometheusSink(
 	return nil, false
 }
 
-// combineReadings returns the statistic over all selected nodes. It sums their rates and increases, takes the lowest value for
-// min, and takes the highest value for all other statistics.
+// combineReadings returns the statistic over all selected nodes. It sums their rates and increases, takes the lowest
+// value for min, and takes the highest value for all other statistics.
 func (s *seriesScan) combineReadings() metric.Reading {
 	out := metric.Reading{What: "samples"}
 	var all int64

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// fakeStoreTelemetry returns telemetry for [newHealthyRun]. During the fault, n2 is the leader and has slow fsyncs, and n1 has
-// one fsync that hangs for 3 s. n2 catches up 2 s after the heal, and n3 never does.
+// fakeStoreTelemetry returns telemetry for [newHealthyRun]. During the fault, n2 is the leader and has slow fsyncs, and
+// n1 has one fsync that hangs for 3 s. n2 catches up 2 s after the heal, and n3 never does.
 func fakeStoreTelemetry(t *testing.T) *fstest.MapFile {
 	var file bytes.Buffer
 	for i := range int64(120) {

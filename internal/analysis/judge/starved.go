@@ -20,8 +20,8 @@ import (
 // disks. Starvation does not excuse a store that is slow while CPU time is available, or that uses up the CPU time
 // itself.
 const (
-	// minIdleCPUShare is the idle fraction below which CPUs count as saturated. It is above 0 because threads that wait for
-	// each other leave some time idle.
+	// minIdleCPUShare is the idle fraction below which CPUs count as saturated. It is above 0 because threads that wait
+	// for each other leave some time idle.
 	minIdleCPUShare = 0.20
 	// maxTestbedCPUShare is the maximum fraction of the CPU time that the testbed and CPU steal may take together.
 	maxTestbedCPUShare = 0.30
@@ -30,9 +30,9 @@ const (
 	// minIdleShareForMoreClients is the smallest idle fraction at which the CPUs could serve more clients.
 	minIdleShareForMoreClients = 0.35
 
-	// maxLostShareIfConfined is the largest fraction of a closed loop's time that is attributed to starvation if the testbed
-	// is confined to some of the host's CPUs. Such a testbed can use all of its CPU time, and without this limit a
-	// period could have no time left in which to measure anything.
+	// maxLostShareIfConfined is the largest fraction of a closed loop's time that is attributed to starvation if the
+	// testbed is confined to some of the host's CPUs. Such a testbed can use all of its CPU time, and without this
+	// limit a period could have no time left in which to measure anything.
 	maxLostShareIfConfined = 0.90
 )
 
@@ -55,8 +55,8 @@ func (u cpuUsage) lostShare() float64 {
 	return u.testbedAndStealShare()
 }
 
-// isStarved reports whether the testbed and CPU steal saturated the CPUs. Saturation that other programs mostly caused is
-// handled by the rules for a busy host instead.
+// isStarved reports whether the testbed and CPU steal saturated the CPUs. Saturation that other programs mostly caused
+// is handled by the rules for a busy host instead.
 func (u cpuUsage) isStarved() bool {
 	return u.Idle < minIdleCPUShare && u.testbedAndStealShare() > maxTestbedCPUShare && u.testbedAndStealShare() >= u.otherPrograms
 }
@@ -207,8 +207,8 @@ func (rec *record) starvedWriteTime(s span) (sum int64) {
 	return sum
 }
 
-// findStarvationInBaseline reports whether the load already overloaded the host's CPUs in the baseline, before any fault. If so,
-// it also returns the measurement.
+// findStarvationInBaseline reports whether the load already overloaded the host's CPUs in the baseline, before any
+// fault. If so, it also returns the measurement.
 func (rec *record) findStarvationInBaseline(phases []run.Phase) (noiseMeasurement, bool) {
 	b, ok := findPhase(phases, "baseline")
 	if !ok {
@@ -217,8 +217,8 @@ func (rec *record) findStarvationInBaseline(phases []run.Phase) (noiseMeasuremen
 	return rec.findStarvationIn(span{b.Start, b.End}, "the baseline's operations")
 }
 
-// findStarvationAtUnverifiedFault reports whether the nodes were starved of CPU time around a fault that could not be verified. If so, it
-// also returns the measurement.
+// findStarvationAtUnverifiedFault reports whether the nodes were starved of CPU time around a fault that could not be
+// verified. If so, it also returns the measurement.
 func (rec *record) findStarvationAtUnverifiedFault(faults []run.Fault) (noiseMeasurement, bool) {
 	for _, f := range faults {
 		if f.Bit == run.BitYes || f.End <= f.Start {
@@ -232,8 +232,8 @@ func (rec *record) findStarvationAtUnverifiedFault(faults []run.Fault) (noiseMea
 	return noiseMeasurement{}, false
 }
 
-// findStarvationIn reports whether more than maxStarvedOpsShare of the operations in s timed out because of starvation. opsText
-// describes those operations in the message.
+// findStarvationIn reports whether more than maxStarvedOpsShare of the operations in s timed out because of starvation.
+// opsText describes those operations in the message.
 func (rec *record) findStarvationIn(s span, opsText string) (noiseMeasurement, bool) {
 	parts := rec.starvedIntervalsIn([]span{s})
 	if parts == nil {
@@ -298,7 +298,7 @@ func extendByBacklogDrainTime(spans []span) []span {
 }
 
 // opsAsIfServed yields the operations in [from, to], including the dropped operations. An operation that was due in one
-// of the spans in rec.assumeServed is changed to have succeeded instantly, unless the store refused it.
+// of the spans in rec.assumeServedIn is changed to have succeeded instantly, unless the store refused it.
 func (rec *record) opsAsIfServed(from, to int64) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		var o history.Op

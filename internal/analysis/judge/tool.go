@@ -90,8 +90,8 @@ func (r checkCommandRun) judge(name string) run.Check {
 	return c
 }
 
-// firstCommandWithVerdict returns the finding of the first check command with the verdict v. It returns the zero finding if
-// runProblem is set.
+// firstCommandWithVerdict returns the finding of the first check command with the verdict v. It returns the zero
+// finding if runProblem is set.
 func (j *judgement) firstCommandWithVerdict(v run.Verdict, runProblem finding) finding {
 	i := slices.IndexFunc(j.commandChecks, func(c run.Check) bool { return c.Verdict == v })
 	if i < 0 || runProblem.why != "" {
@@ -106,8 +106,8 @@ func (rec *record) hasIntervalSummaries() bool {
 	return o != nil && o.Kind == history.IntervalMean
 }
 
-// useOnlyWholeSummaries makes source compute means and rates only from those of a load tool's interval summaries that lie
-// wholly within the period. A summary that crosses a boundary of the period mixes two periods. Errors are always
+// useOnlyWholeSummaries makes source compute means and rates only from those of a load tool's interval summaries that
+// lie wholly within the period. A summary that crosses a boundary of the period mixes two periods. Errors are always
 // counted.
 func (rec *record) useOnlyWholeSummaries(source *metric.Source) {
 	intervals := rec.index().summaryIntervals()
@@ -135,12 +135,12 @@ func (rec *record) useOnlyWholeSummaries(source *metric.Source) {
 	source.Length = func(s []metric.Span) int64 { return rec.measurableTime(trimToIntervals(s)) }
 }
 
-// capturedRequestsKind is a pseudo kind of operation. It selects the requests that were timed by a packet capture on the clients'
-// link. A history holds these requests in addition to a load tool's interval summaries.
+// capturedRequestsKind is a pseudo kind of operation. It selects the requests that were timed by a packet capture on
+// the clients' link. A history holds these requests in addition to a load tool's interval summaries.
 const capturedRequestsKind = "round trips"
 
-// useCapturedLatencies makes source use the latencies from the packet capture on the clients' link, because a load tool's
-// summaries have no latencies of single requests.
+// useCapturedLatencies makes source use the latencies from the packet capture on the clients' link, because a load
+// tool's summaries have no latencies of single requests.
 func (rec *record) useCapturedLatencies(source *metric.Source) {
 	t := rec.testbed.tool
 	if t == nil || !t.LinkLatency {
@@ -155,8 +155,8 @@ func (rec *record) useCapturedLatencies(source *metric.Source) {
 	}
 }
 
-// withCapturedLatencies returns all with its latencies replaced by those that the packet capture on the clients' link measured
-// in period, if the run has them. See also [record.useCapturedLatencies].
+// withCapturedLatencies returns all with its latencies replaced by those that the packet capture on the clients' link
+// measured in period, if the run has them. See also [record.useCapturedLatencies].
 func (rec *record) withCapturedLatencies(all run.Ops, period []metric.Span) run.Ops {
 	t := rec.testbed.tool
 	if t == nil || !t.LinkLatency {

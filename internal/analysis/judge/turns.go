@@ -100,7 +100,8 @@ func (rec *record) baselineBand(base span) stats.Band {
 // run with many repeated faults.
 const maxHealsSearched = 32
 
-// A recoveryTimeTarget holds the end of a fault or load entry, and a pointer to the field that receives its recovery time.
+// A recoveryTimeTarget holds the end of a fault or load entry, and a pointer to the field that receives its recovery
+// time.
 type recoveryTimeTarget struct {
 	end    int64
 	result *int64

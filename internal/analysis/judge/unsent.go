@@ -22,7 +22,7 @@ type unsentMode int
 const (
 	// unsentAsRecorded counts unsent operations as the history records them.
 	unsentAsRecorded unsentMode = iota
-	unsentAsSlowest             // unsentAsSlowest counts every unsent operation as failed, with infinite latency.
+	unsentAsSlowest             // every unsent operation counts as failed, with infinite latency
 	// unsentAsSentOnTime counts unsent and late operations as if they had been sent when they were due; see
 	// [Deadline.outcomeIfSentOnTime].
 	unsentAsSentOnTime
@@ -61,8 +61,9 @@ func (rec *record) opsDueIn(spans []metric.Span) iter.Seq[*history.Op] {
 	}
 }
 
-// estimateDroppedOps estimates the due times of the operations that the load generator dropped, and adds those operations to
-// rec.dropped. Dropped operations are visible as gaps in the sequence of operation ids, or as ids missing at its end.
+// estimateDroppedOps estimates the due times of the operations that the load generator dropped, and adds those
+// operations to rec.dropped. Dropped operations are visible as gaps in the sequence of operation ids, or as ids missing
+// at its end.
 func (rec *record) estimateDroppedOps() {
 	if !rec.testbed.hasStallTimes() || rec.testbed.load.Dropped == 0 {
 		return

@@ -153,8 +153,8 @@ func (j *judgement) writeGapExcuse() finding {
 // oneLine collapses all white space in s, including line breaks, to single spaces.
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// findRunProblem returns a finding if the run itself did not go as planned, for example because it was interrupted or the
-// testbed failed. The outcome of such a run is unknown.
+// findRunProblem returns a finding if the run itself did not go as planned, for example because it was interrupted or
+// the testbed failed. The outcome of such a run is unknown.
 func (j *judgement) findRunProblem() finding {
 	if e, ok := j.rec.lastEvent(run.Interrupted); ok {
 		if e.Text == "" {
@@ -209,8 +209,8 @@ func (j *judgement) findRunProblem() finding {
 	return finding{}
 }
 
-// findNodeCrash returns a finding for a node whose process exited by itself or exceeded its memory limit. The store is not
-// blamed if another program killed the process, or interfered with a fault on that node.
+// findNodeCrash returns a finding for a node whose process exited by itself or exceeded its memory limit. The store is
+// not blamed if another program killed the process, or interfered with a fault on that node.
 func (j *judgement) findNodeCrash() finding {
 	if declared, outside := j.findOOMKills(); declared.why != "" || outside.why != "" {
 		return declared
@@ -257,8 +257,8 @@ func (j *judgement) firstExpectationWithVerdict(v run.Verdict) finding {
 	return finding{}
 }
 
-// findInconclusiveCheck returns the finding of the first inconclusive check. It prefers a check that could not decide to a
-// check that had no operations to examine.
+// findInconclusiveCheck returns the finding of the first inconclusive check. It prefers a check that could not decide
+// to a check that had no operations to examine.
 func (j *judgement) findInconclusiveCheck() (other finding) {
 	for _, c := range j.checks {
 		if c.Verdict != run.Inconclusive {
@@ -310,8 +310,8 @@ func (j *judgement) withUnverifiedFault(cause finding) finding {
 	return cause
 }
 
-// unverifiedFaultFinding returns a finding if a fault was not injected, not verified, overlapped no operation or was not
-// healed.
+// unverifiedFaultFinding returns a finding if a fault was not injected, not verified, overlapped no operation or was
+// not healed.
 func unverifiedFaultFinding(f *run.Fault) finding {
 	name := f.ID + " " + f.Kind
 	because := explanationSuffix(*f)

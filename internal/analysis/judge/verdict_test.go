@@ -57,8 +57,8 @@ func withFixAt(at int64, kind string, params plan.Params) runEdit {
 	}
 }
 
-// withHalvedLoad returns a function that adds a fix to a run, which requests half the load from 9 s on. active is how many
-// of the eight clients keep sending.
+// withHalvedLoad returns a function that adds a fix to a run, which requests half the load from 9 s on. active is how
+// many of the eight clients keep sending.
 func withHalvedLoad(active int) runEdit {
 	return func(st *fakeRun) {
 		withFixAt(9*s, "load.thin", plan.Params{"to": 50.0})(st)
