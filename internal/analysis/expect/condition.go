@@ -103,8 +103,8 @@ func (e *evaluation) measureReference() metric.Measurement {
 	return m
 }
 
-// markInconclusiveIfImprecise handles a measurement that is only known to lie between low and high. It makes the verdict
-// inconclusive unless every value in that range gives the same verdict.
+// markInconclusiveIfImprecise handles a measurement that is only known to lie between low and high. It makes the
+// verdict inconclusive unless every value in that range gives the same verdict.
 func (e *evaluation) markInconclusiveIfImprecise(low, high float64) {
 	limit := *e.result.Limit
 	coarse := high >= 2*low
@@ -123,8 +123,8 @@ func (e *evaluation) markInconclusiveIfImprecise(low, high float64) {
 	e.setInconclusive(run.TooLittle, "%s; but the data show only that it is %s", e.result.Why, known)
 }
 
-// judgeRecoveryLowerBound judges a time to recover if the run ended before the clients recovered, so that m is only a lower
-// bound.
+// judgeRecoveryLowerBound judges a time to recover if the run ended before the clients recovered, so that m is only a
+// lower bound.
 func (e *evaluation) judgeRecoveryLowerBound(m metric.Measurement) {
 	if m.Value < e.expr.Threshold() {
 		e.setInconclusive(run.TooLittle, "%s; the limit is %s", m.Text, e.expr.Limit)

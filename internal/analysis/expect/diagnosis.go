@@ -59,8 +59,8 @@ func formatSuspect(s run.Suspect) string {
 	return name
 }
 
-// findMostOverlappingSlowdown returns the period of slowdown that overlaps spans the most. The overlap must exceed half of
-// that period or a quarter of spans, so that the end of an earlier slowdown does not count.
+// findMostOverlappingSlowdown returns the period of slowdown that overlaps spans the most. The overlap must exceed half
+// of that period or a quarter of spans, so that the end of an earlier slowdown does not count.
 func findMostOverlappingSlowdown(slow []run.SlowTime, spans []metric.Span) (best run.SlowTime, ok bool) {
 	maxOverlap := int64(0)
 	for _, t := range slow {

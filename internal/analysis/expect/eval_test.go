@@ -17,8 +17,8 @@ const sec = int64(1e9)
 
 func repeatValue(v, n int64) iter.Seq[int64] { return slices.Values(slices.Repeat([]int64{v}, int(n))) }
 
-// newFakeSource returns the measurements of a run whose fault f1 lasts from 10s to 20s. Latency is 2ms in the baseline and
-// 22ms in the fault phase. Each kind of operation runs 100 times a second.
+// newFakeSource returns the measurements of a run whose fault f1 lasts from 10s to 20s. Latency is 2ms in the baseline
+// and 22ms in the fault phase. Each kind of operation runs 100 times a second.
 func newFakeSource() metric.Source {
 	phases := []run.Phase{
 		{Name: "warmup", Start: 0, End: 2 * sec},

@@ -18,12 +18,12 @@ type Check string
 const (
 	// Compare compares a metric of the operations or events with a limit.
 	Compare      Check = "compare"
-	Telemetry    Check = "telemetry" // Telemetry compares a statistic of a telemetry series with a limit.
+	Telemetry    Check = "telemetry" // a statistic of a telemetry series is compared with a limit
 	Linearizable Check = "linearizable"
 	Durable      Check = "no acknowledged write is lost"
 	// Diagnosis requires the diagnosis to name a given root cause.
 	Diagnosis Check = "diagnosis"
-	Named     Check = "check" // Named requires any other check of the workload, or a check command, to pass.
+	Named     Check = "check" // any other check of the workload, or a check command, must pass
 )
 
 // A Sentence is one parsed expectation. Equivalent expectations compare equal and have the same string form.
