@@ -46,8 +46,8 @@ func ParseGate(text string, ops ...string) (g Gate, err error) {
 	return g, nil
 }
 
-// absoluteDifferenceForm returns the form of an absolute difference in the query's unit, and an example of a limit. The form is
-// "" if the query accepts only a percentage.
+// absoluteDifferenceForm returns the form of an absolute difference in the query's unit, and an example of a limit. The
+// form is "" if the query accepts only a percentage.
 func (q Query) absoluteDifferenceForm() (Form, string) {
 	switch unit := q.Unit(); {
 	case q.IsOutcome() || unit == "%":

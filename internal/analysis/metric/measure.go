@@ -35,8 +35,8 @@ type Measurement struct {
 	TooFew  bool    `json:"too_few,omitempty"` // there is no value because N is too small
 	Queued  float64 `json:"queued,omitempty"`  // how much of an error count is due to a lack of free clients
 
-	// Low and High bound the true value if Value is an estimate, such as one from a histogram. If AtLeast is set, there
-	// is no upper bound.
+	// Low and High bound the true value if Value is an estimate, such as one from a histogram. If [Measurement.AtLeast]
+	// is set, there is no upper bound.
 	Low     float64 `json:"low,omitempty"`
 	High    float64 `json:"high,omitempty"`
 	AtLeast bool    `json:"at_least,omitempty"`
@@ -98,8 +98,8 @@ func (q Query) Measure(src Source, policy Policy) Measurement {
 	return q.Over(src, policy, spans, periodText)
 }
 
-// Over computes the statistic over spans instead of the query's period. periodText describes the spans in messages.
-// Over does not apply to a query that counts from a heal; see [Query.FromHeal].
+// Over computes the statistic over spans instead of the query's period. periodText describes the spans in messages. It
+// does not apply to a query that counts from a heal; see [Query.FromHeal].
 func (q Query) Over(src Source, policy Policy, spans []Span, periodText string) Measurement {
 	switch {
 	case Total(spans) == 0:

@@ -33,8 +33,8 @@ func builtinOps() (names []string) {
 	return names
 }
 
-// lookupOpName returns the name of the operation that text refers to, ignoring case, or "" if there is none. It also accepts
-// the operations of other workloads, so that [Query.Check] can report that this workload lacks them.
+// lookupOpName returns the name of the operation that text refers to, ignoring case, or "" if there is none. It also
+// accepts the operations of other workloads, so that [Query.Check] can report that this workload lacks them.
 func (p *Parser) lookupOpName(text string) string {
 	for _, name := range slices.Concat(p.ops, builtinOps(), []string{All, string(history.ToolRequest)}) {
 		if strings.EqualFold(name, text) {

@@ -16,8 +16,8 @@ type reportedMetrics struct {
 	sharedWithKVServer []string // names of kvserver series that this store also reports
 }
 
-// reportedMetricsByStore maps each built-in store to the runtime metrics that it reports. Any other target is assumed to be able to
-// report any metric.
+// reportedMetricsByStore maps each built-in store to the runtime metrics that it reports. Any other target is assumed
+// to be able to report any metric.
 var reportedMetricsByStore = map[string]reportedMetrics{
 	"kvserver": {docPrefixes: []string{""}},
 	"nats":     {},
@@ -33,8 +33,8 @@ var reportedMetricsByStore = map[string]reportedMetrics{
 	}},
 }
 
-// mayReportSeries reports whether a store may have the named runtime series. It returns false only if the store is known to
-// lack the series.
+// mayReportSeries reports whether a store may have the named runtime series. It returns false only if the store is
+// known to lack the series.
 func mayReportSeries(store, name string) bool {
 	r, known := reportedMetricsByStore[store]
 	return !known || name == run.ReadingsFailed || slices.ContainsFunc(run.AllMetrics(), func(m run.Metric) bool {
@@ -48,8 +48,8 @@ func mayReportSeries(store, name string) bool {
 	})
 }
 
-// builtinStoresOf returns the kinds of built-in store in a target, whose state brownout knows how to query. A node group
-// counts as such a store if either its kind or its client protocol is built in.
+// builtinStoresOf returns the kinds of built-in store in a target, whose state brownout knows how to query. A node
+// group counts as such a store if either its kind or its client protocol is built in.
 func builtinStoresOf(t plan.Target) (stores []string) {
 	for _, g := range t.NodeGroups() {
 		if groupTarget := t.Of(g); groupTarget.Program == nil {

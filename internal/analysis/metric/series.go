@@ -65,8 +65,8 @@ var seriesNames = sync.OnceValue(func() []string {
 	return slices.Compact(names)
 })
 
-// findBuiltinSeries returns the built-in series that a word can refer to. The word may omit the source prefix and the unit
-// suffix.
+// findBuiltinSeries returns the built-in series that a word can refer to. The word may omit the source prefix and the
+// unit suffix.
 func findBuiltinSeries(word string) (found []run.Metric) {
 	source, name, qualified := strings.Cut(word, ".")
 	if !qualified {

@@ -34,7 +34,7 @@ type Source struct {
 	// Completed returns the number of operations that succeeded within spans, whenever they were due.
 	Completed func(ops Ops, spans []Span) int64
 
-	// Length returns the time within spans that counts toward a rate. If Length is nil, all of the time counts.
+	// Length returns the time within spans that counts toward a rate. If the function is nil, all of the time counts.
 	Length func(spans []Span) int64
 
 	// LeaderChanges returns how often the leader of a shard changed within spans. If shard is "", it counts all shards.
