@@ -48,8 +48,8 @@ const (
 	minHealthyGoodputShare = 0.9 // fraction of the baseline's goodput that counts as healthy
 	retryStormFactor       = 1.2 // attempts per request at which retries count as a significant load
 	assumedHeadroom        = 0.1 // fraction of spare capacity that any store with a healthy baseline is assumed to have
-	// minShareOfDeclinePerHalf is the fraction of a decline that must occur in each of its halves for the decline to count as
-	// steady.
+	// minShareOfDeclinePerHalf is the fraction of a decline that must occur in each of its halves for the decline to
+	// count as steady.
 	minShareOfDeclinePerHalf = 0.2
 	minRequests              = 20 // minimum number of requests for a baseline or a queue length to be meaningful
 )
@@ -104,8 +104,8 @@ func (c *classifier) setClass(class run.RecoveryClass, format string, a ...any) 
 
 func formatPerSecond(v float64) string { return quantity.Digits(v) + "/s" }
 
-// wasBaselineOverloaded reports whether the store was already overloaded in the baseline: most requests in its second half did not
-// succeed in time, or the backlog kept growing.
+// wasBaselineOverloaded reports whether the store was already overloaded in the baseline: most requests in its second
+// half did not succeed in time, or the backlog kept growing.
 func (c *classifier) wasBaselineOverloaded(baseline binWindow) bool {
 	half := baseline.part(1, 2)
 	r := half.rates()
@@ -322,9 +322,9 @@ func (c *classifier) extrapolateRecovery(down binWindow) (left time.Duration, tr
 	return 0, ""
 }
 
-// classifySustainedFailure classifies a service that is unhealthy and shows no improvement. A store that is still working
-// through requests that timed out looks the same to clients, so the failure counts as metastable only if it lasts
-// longer than such a backlog would take to drain.
+// classifySustainedFailure classifies a service that is unhealthy and shows no improvement. A store that is still
+// working through requests that timed out looks the same to clients, so the failure counts as metastable only if it
+// lasts longer than such a backlog would take to drain.
 func (c *classifier) classifySustainedFailure(down binWindow, state string) {
 	now := down.part(1, 2).rates()
 	before := c.counter.window(c.Baseline[1], down.start()+c.counter.timeout)

@@ -14,8 +14,8 @@ import (
 // binWidthNanos is the time resolution of a [Meter], in ns.
 const binWidthNanos = int64(100 * time.Millisecond)
 
-// queuedThresholdNanos is the shortest delay, in ns, between a request's due time and its send time at which the request
-// counts as having waited for a free client.
+// queuedThresholdNanos is the shortest delay, in ns, between a request's due time and its send time at which the
+// request counts as having waited for a free client.
 const queuedThresholdNanos = int64(100 * time.Millisecond)
 
 // binCounts counts the requests of one time bin. A request is a first attempt together with its retries.
