@@ -13,8 +13,8 @@ import (
 	"brownout/internal/selector"
 )
 
-// An storeActivity is a period of the store's own work, such as a snapshot or an election, as seen in a node's log or stack
-// samples.
+// A storeActivity is a period of the store's own work, such as a snapshot or an election, as seen in a node's log or
+// stack samples.
 type storeActivity struct {
 	Span
 	*workKind
@@ -70,7 +70,8 @@ func readActivitiesFromLogs(fsys fs.FS, ev *runEvents) (all []storeActivity) {
 	return all
 }
 
-// logPrefixPattern matches the text before the message of a plain-text log line: process ID, timestamp, thread and level.
+// logPrefixPattern matches the text before the message of a plain-text log line: process ID, timestamp, thread and
+// level.
 var logPrefixPattern = lazyRegexp(`^.{0,30}\d\d:\d\d:\d\d\S*( +(UTC|\[\S*\]|\[[^\]]*\]|[A-Z]{3,7}:?|org\.\S+|[-.*#]))* +`)
 
 // shortenLogMessage returns a log message without its prefix, shortened for use as evidence.

@@ -162,8 +162,9 @@ func nearestBaseline(baseline []Span, w Span) (out []Span) {
 	return out
 }
 
-// topSuspectIsIn reports whether the strongest of the slow resources that package diagnose suspects is in one of the groups,
-// and explains at least the given share of the slowdown. A suspect without a share counts as explaining all of it.
+// topSuspectIsIn reports whether the strongest of the slow resources that package diagnose suspects is in one of the
+// groups, and explains at least the given share of the slowdown. A suspect without a share counts as explaining all of
+// it.
 func (q *windowAnalysis) topSuspectIsIn(share float64, groups ...[]string) bool {
 	if len(q.Suspects) == 0 {
 		return false
@@ -173,8 +174,8 @@ func (q *windowAnalysis) topSuspectIsIn(share float64, groups ...[]string) bool 
 		(top.Share == nil || max(*top.Share, q.Lead) >= share)
 }
 
-// topSuspectIsOnOtherNode reports whether the strongest suspect explains at least half of the slowdown, and is a resource that
-// the given node does not use.
+// topSuspectIsOnOtherNode reports whether the strongest suspect explains at least half of the slowdown, and is a
+// resource that the given node does not use.
 func (q *windowAnalysis) topSuspectIsOnOtherNode(node string) bool {
 	return q.topSuspectIsIn(0.5, run.Culprits) && q.Suspects[0].Node != node && !q.Suspects[0].Shared
 }

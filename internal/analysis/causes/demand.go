@@ -10,9 +10,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// latencyShareOfLoad returns the fraction of the window's latency that is explained if the load is the cause. With a baseline,
-// that is all latency above the baseline's. Without a baseline, it is the fraction spent waiting for a free client, or
-// the sum of the shares of the suspected resources if that is larger.
+// latencyShareOfLoad returns the fraction of the window's latency that is explained if the load is the cause. With a
+// baseline, that is all latency above the baseline's. Without a baseline, it is the fraction spent waiting for a free
+// client, or the sum of the shares of the suspected resources if that is larger.
 func (q *windowAnalysis) latencyShareOfLoad() float64 {
 	if q.baselineLoad != nil {
 		return q.latencyShareOf(q.impact.total)
@@ -30,8 +30,8 @@ func maxOfReadAndWriteMedian(h *[2]stats.Hist) int64 {
 	return max(h[0].Quantile(0.5), h[1].Quantile(0.5))
 }
 
-// onsetPeriod returns the first part of the window, in which a change in the load that caused the slowdown is visible. In the
-// later part, the load may be back to normal while the queue drains.
+// onsetPeriod returns the first part of the window, in which a change in the load that caused the slowdown is visible.
+// In the later part, the load may be back to normal while the queue drains.
 func (q *windowAnalysis) onsetPeriod() Span {
 	return Span{q.From, q.From + min(q.length(), max(q.length()/2, second))}
 }
@@ -98,16 +98,16 @@ func (q *windowAnalysis) detectSaturation() *run.Suspect {
 	return s
 }
 
-// addDroppedRequestsEvidence adds the number of requests that the load generator dropped to the evidence of s. Dropped requests mean
-// that the offered rate was higher than the history shows.
+// addDroppedRequestsEvidence adds the number of requests that the load generator dropped to the evidence of s. Dropped
+// requests mean that the offered rate was higher than the history shows.
 func (q *windowAnalysis) addDroppedRequestsEvidence(s *run.Suspect) {
 	if n := q.events().dropped; n > 0 {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%d more requests of the run found the clients' queue full", n))
 	}
 }
 
-// isSuspectedDeviceFast reports whether the strongest suspect is a disk or link whose own latency is a small part of the store's
-// service time. In that case requests queue in the store because there are too many of them.
+// isSuspectedDeviceFast reports whether the strongest suspect is a disk or link whose own latency is a small part of
+// the store's service time. In that case requests queue in the store because there are too many of them.
 func (q *windowAnalysis) isSuspectedDeviceFast() bool {
 	if !q.topSuspectIsIn(0, deviceCulprits) || len(q.Suspects[0].Signals) == 0 {
 		return false

@@ -6,8 +6,8 @@ import (
 	"brownout/internal/history"
 )
 
-// An clientImpact holds the latency that clients suffered in a window. Operations are grouped into time steps by their due
-// times.
+// A clientImpact holds the latency that clients suffered in a window. Operations are grouped into time steps by their
+// due times.
 type clientImpact struct {
 	Span
 	step  int64
@@ -117,8 +117,8 @@ func (m *clientImpact) drainedAt(t int64) int64 {
 	return t
 }
 
-// latencyShareOf returns the fraction of the window's added latency that the operations in h account for. If there is no
-// baseline, it returns their added latency as a fraction of the window's total latency.
+// latencyShareOf returns the fraction of the window's added latency that the operations in h account for. If there is
+// no baseline, it returns their added latency as a fraction of the window's total latency.
 func (q *windowAnalysis) latencyShareOf(h impactSum) float64 {
 	if q.baselineLoad == nil {
 		return h.excessLatency / max(q.impact.total.latency, 1)
@@ -126,8 +126,8 @@ func (q *windowAnalysis) latencyShareOf(h impactSum) float64 {
 	return h.excessLatency / max(q.impact.total.excessLatency, 1)
 }
 
-// isSlowdownConfinedTo reports whether the slowdown is confined to the operations in h: they account for at least half of the
-// added latency, and the window's other operations were few or much faster.
+// isSlowdownConfinedTo reports whether the slowdown is confined to the operations in h: they account for at least half
+// of the added latency, and the window's other operations were few or much faster.
 func (q *windowAnalysis) isSlowdownConfinedTo(h impactSum) bool {
 	all := q.impact.total
 	if q.latencyShareOf(h) < 0.5 || h.logSlowdown < 0.5*all.logSlowdown {
@@ -166,8 +166,8 @@ func (e *Evidence) outageAround(t int64, class int) Span {
 	return longest
 }
 
-// clientOutageAround returns the longest period near t in which no write succeeded. If the load has hardly any writes, it considers
-// the reads instead.
+// clientOutageAround returns the longest period near t in which no write succeeded. If the load has hardly any writes,
+// it considers the reads instead.
 func (q *windowAnalysis) clientOutageAround(t int64) Span {
 	if q.load.writes < 0.05*q.load.offered {
 		return q.outageAround(t, 0)

@@ -24,7 +24,7 @@ type workBoundary int
 const (
 	workBegins workBoundary = iota + 1
 	workEnds
-	nodeBecomesReady // nodeBecomesReady marks that the node accepts requests again. It ends a recovery that an earlier line showed.
+	nodeBecomesReady // the node accepts requests again, which ends a recovery that an earlier line showed
 )
 
 // A workKind is a kind of work that stores log, with the patterns that recognize it.
@@ -106,8 +106,8 @@ type classifiedLogLine struct {
 	duration int64 // reported duration in ns; 0 if the line has none
 }
 
-// classifyLogMessage returns the work that a log message reports, if any. details is the rest of a structured line, which may
-// contain a duration.
+// classifyLogMessage returns the work that a log message reports, if any. details is the rest of a structured line,
+// which may contain a duration.
 func classifyLogMessage(message, details string) (l classifiedLogLine, ok bool) {
 	message = message[:min(len(message), maxMatchBytes)]
 	details = details[:min(len(details), maxMatchBytes)]

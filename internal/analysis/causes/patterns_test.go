@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// TestLogLinesOfRealStoresAreClassifiedByKindOfWork classifies log lines that real stores wrote. Each row of the file has the form "expected
-// result | log line".
+// TestLogLinesOfRealStoresAreClassifiedByKindOfWork classifies log lines that real stores wrote. Each row of the file
+// has the form "expected result | log line".
 func TestLogLinesOfRealStoresAreClassifiedByKindOfWork(t *testing.T) {
 	b, err := os.ReadFile("testdata/lines.txt")
 	if err != nil {

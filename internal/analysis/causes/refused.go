@@ -24,7 +24,8 @@ var (
 		`|insufficient (storage|resources)|(space|bytes|messages|limits?|size) exceeded` +
 		`|too (large|big|many (clients|connections))|larger than max|exceeds? (the )?max|max(imum)? (number|payload)` +
 		`|MISCONF|read.only (transaction|mode)|rate.limit|permission denied|NOPERM|NOAUTH|not authori[sz]ed`)
-	// nonRefusalErrorPattern matches the errors that are not refusals, such as timeouts, lost connections and elections.
+	// nonRefusalErrorPattern matches the errors that are not refusals, such as timeouts, lost connections and
+	// elections.
 	nonRefusalErrorPattern = lazyRegexp(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer|no (response|responders)` +
 		`|connection|connect:|\bconn\b|\bdial|\bEOF\b|broken pipe|unreachable|no route|closed|transport|session` +
 		`|leader|quorum|election|primary|master|\bMOVED\b|redirect|CLUSTERDOWN|TRYAGAIN|read.?only replica` +
@@ -160,7 +161,8 @@ func (q *windowAnalysis) detectOtherRefusals() *run.Suspect {
 	return q.findRefusalSuspect(refusedOther, confidencePossible)
 }
 
-// findRefusalSuspect returns a suspect if clearly more operations were refused in the window than in the baseline, or nil.
+// findRefusalSuspect returns a suspect if clearly more operations were refused in the window than in the baseline, or
+// nil.
 func (q *windowAnalysis) findRefusalSuspect(minKind refusalKind, confidence float64) *run.Suspect {
 	r := q.countRefused(q.Span, minKind)
 	if r.count < minSampleOps || r.share < minRefusedShare {

@@ -26,8 +26,8 @@ var workFunctions = []workFunction{
 	{"snapshot", lazyRegexp(`rdbSave|(?i:(take|save|run|create|write|send)_?snapshot)`)},
 }
 
-// readActivitiesFromStacks returns the background work that the on-CPU stacks show, for stores that do not log such work. The times
-// have the resolution of the stack records, which is one second.
+// readActivitiesFromStacks returns the background work that the on-CPU stacks show, for stores that do not log such
+// work. The times have the resolution of the stack records, which is one second.
 func readActivitiesFromStacks(fsys fs.FS) (all []storeActivity) {
 	const minCPUShare = 0.15 // fraction of one CPU that the work must use
 	type key struct {
@@ -84,5 +84,6 @@ func matchWorkFunction(frames string) (kind int, function string) {
 	return -1, ""
 }
 
-// workFunctionKeywords is a cheap prefilter: only stacks that contain one of these words are matched against the patterns.
+// workFunctionKeywords is a cheap prefilter: only stacks that contain one of these words are matched against the
+// patterns.
 var workFunctionKeywords = []string{"vacuum", "defrag", "rewrite", "compaction", "checkpoint", "rdbsave", "snapshot"}

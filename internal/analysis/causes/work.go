@@ -90,8 +90,8 @@ func (q *windowAnalysis) countInBaseline(a storeActivity) (n int) {
 	return n
 }
 
-// mostHarmfulActivity returns the activity that added the most latency. Replicas often do the same work at the same time, so it
-// favors the node that serves the clients.
+// mostHarmfulActivity returns the activity that added the most latency. Replicas often do the same work at the same
+// time, so it favors the node that serves the clients.
 func (q *windowAnalysis) mostHarmfulActivity(all []storeActivity) storeActivity {
 	serving, _ := q.load.nodes.mostFrequent()
 	harm := func(a storeActivity) float64 {
@@ -104,8 +104,8 @@ func (q *windowAnalysis) mostHarmfulActivity(all []storeActivity) storeActivity 
 	return slices.MaxFunc(all, func(a, b storeActivity) int { return cmp.Compare(harm(a), harm(b)) })
 }
 
-// newActivitySuspect returns the suspect for an activity. The first line of its evidence gives the activity's duration and
-// start.
+// newActivitySuspect returns the suspect for an activity. The first line of its evidence gives the activity's duration
+// and start.
 func (q *windowAnalysis) newActivitySuspect(a storeActivity, confidence float64, affected impactSum) *run.Suspect {
 	s := q.newSuspect(a.culprit, confidence, q.latencyShareOf(affected),
 		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.At(a.From)),
@@ -262,8 +262,8 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 	return s
 }
 
-// suspectsWithFailoverEvidence returns the window's suspects. If the strongest suspect is a node's outage, it adds the election that
-// followed to that suspect's evidence.
+// suspectsWithFailoverEvidence returns the window's suspects. If the strongest suspect is a node's outage, it adds the
+// election that followed to that suspect's evidence.
 func (q *windowAnalysis) suspectsWithFailoverEvidence() []run.Suspect {
 	if !q.topSuspectIsIn(0, outageCulprits) {
 		return q.Suspects
