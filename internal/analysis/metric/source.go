@@ -56,12 +56,12 @@ type Source struct {
 	RecoveryShown int64
 
 	Phases      []run.Phase // only name, start and end are used
-	Faults      []Fault     // all faults and load entries of the plan
+	Faults      []Fault     // all faults, load entries and actions of the plan
 	Fixes       []run.Fix
 	Consistency run.Consistency
 	Durability  run.Durability
 	Recovery    *run.Recovery
-	Diagnosis   run.Diagnosis // Suspects is nil if no diagnosis was made
+	Diagnosis   run.Diagnosis // its Answer is "" or not_checked if no diagnosis was made
 }
 
 // A Span is the half-open time interval [Start, End).
