@@ -66,7 +66,7 @@ func (rec *record) withRecoveryTimes(entries []run.LoadEntry, phases []run.Phase
 	return entries
 }
 
-// An loadEntryTally counts the operations of a load entry.
+// A loadEntryTally counts the operations of a load entry.
 type loadEntryTally struct {
 	start, end int64
 	seconds    []struct{ requested, offered, sent float64 }

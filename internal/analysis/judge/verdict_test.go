@@ -14,7 +14,7 @@ import (
 	"brownout/internal/run"
 )
 
-// An runEdit modifies a fakeRun.
+// A runEdit modifies a fakeRun.
 type runEdit = func(*fakeRun)
 
 func withExpectation(text string) runEdit {
