@@ -18,7 +18,7 @@ func lazyRegexp(expr string) func() *regexp.Regexp {
 // maxMatchBytes is the number of leading bytes of a message that patterns are matched against.
 const maxMatchBytes = 400
 
-// An workBoundary indicates whether a log line marks the beginning or the end of a store's work, such as a snapshot.
+// A workBoundary indicates whether a log line marks the beginning or the end of a store's work, such as a snapshot.
 type workBoundary int
 
 const (
