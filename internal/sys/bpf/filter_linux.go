@@ -14,34 +14,36 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Slots is the number of filter slots of a directed pair of ports. A set of slots is a mask, with bit i for slot i.
+// Slots is the maximum number of packet filters for one directed pair of ports. Each filter occupies a [Slot]. A set of
+// slots is represented as a bit mask, with bit i for slot i.
 const Slots = 8
 
 // A Slot is a packet filter and its action. The zero value is a free slot.
 type Slot struct {
 	Ports    []uint16 // source or destination ports to match; empty matches all ports
-	Protocol uint8    // TCP, UDP, or 0 for all
+	Protocol uint8    // IP protocol number of TCP or UDP; 0 matches all protocols
 	Above    int      // match only IP packets larger than this many bytes
-	Action   Rule     // Drop, Wire or Device
+	Action   Rule     // the action for matching packets: Drop, Wire or Device
 }
 
 // Device is the action that redirects a packet to a network device. The device is chosen by the set of all Device slots
 // that the packet matches; see [Filters.Set].
 const Device = Wire + 1
 
-// Filters is a variant of the pair program that also classifies packets. Only ports with filters run it. It finds the
-// slots that accept a packet's size, its protocol and its ports, and intersects the three masks. It is not safe for
-// concurrent use.
+// Filters holds an eBPF program that steers frames like the port program of [Steering], but also applies packet
+// filters. Only ports with filters run this program. For each packet, it computes the masks of the slots that accept
+// the packet's size, protocol and ports, and intersects the three masks. Filters is not safe for concurrent use.
 type Filters struct {
-	pairs        *ebpf.Map // pair → pairMasks
-	values       *ebpf.Map // (pair, port) → slot mask, and (pair, deviceKey, slot mask) → device index
-	counts       *ebpf.Map // pair → number of matched packets for each slot
+	pairs        *ebpf.Map // maps a pair of ports to its pairMasks
+	values       *ebpf.Map // maps (pair, port) to a slot mask, and (pair, deviceKeyFlag, slot mask) to a device index
+	counts       *ebpf.Map // maps a pair of ports to the number of packets that matched each slot
 	prog         *ebpf.Program
 	valuesByPair map[uint32]map[uint32]uint32 // a copy of the entries in values, indexed by pair
 }
 
-// pairMasks is the map value that describes the filters of one pair. Above holds the size threshold of each slot. Every
-// other field is a mask of the slots that accept that protocol or any port, or that have that action.
+// pairMasks is the BPF map value that describes the filters of one pair of ports. Above holds the size threshold of
+// each slot, in bytes. Every other field is a bit mask of slots: those that accept the named protocol, those that
+// accept any port, or those that have the named action.
 type pairMasks struct {
 	Above                    [Slots]uint32
 	TCP, UDP, Other, AnyPort uint32
@@ -49,6 +51,8 @@ type pairMasks struct {
 }
 
 const (
+	// A key of Filters.values has the pair of ports above bit pairShift. Its low 16 bits are a TCP or UDP port, or a
+	// mask of slots if deviceKeyFlag is set.
 	pairShift  = 17
 	deviceKey  = 1 << 16
 	skbGSOSize = 176 // offset of gso_size in struct __sk_buff (Linux 5.7)
@@ -83,7 +87,7 @@ func (s *Steering) LoadFilters() (_ *Filters, err error) {
 	return nil, asUnsupported(err)
 }
 
-// Close releases the program and its maps. It stays active where it is attached.
+// Close releases the program and its maps. The program stays active on the devices to which it is attached.
 func (f *Filters) Close() {
 	f.pairs.Close()
 	f.values.Close()
@@ -91,7 +95,8 @@ func (f *Filters) Close() {
 	f.prog.Close()
 }
 
-// Attach replaces the program of [Steering.AttachPort] for the rest of the device's life.
+// Attach installs the filter program on a device in place of the program that [Steering.AttachPort] attached. It stays
+// attached until the device is destroyed.
 func (f *Filters) Attach(c *link.Conn, index int) error {
 	return c.ReplaceProgram(index, f.prog.FD(), "bo_pair")
 }
@@ -152,7 +157,8 @@ func (f *Filters) Matched(src, dst int) (packets [Slots]uint64) {
 	return packets
 }
 
-// Stack offsets of classify, below those of the pair program.
+// Stack offsets of the variables that the code of classifyCode uses. They lie below the variables of the code that
+// Steering.pairCode generates.
 const (
 	savedPackets, savedCounters, savedRule = -40, -48, -56
 	sourcePort, destinationPort, ttl       = -60, -64, -68
@@ -180,7 +186,7 @@ func parseHeaders(notIP string) asm.Instructions {
 		asm.LoadAbs(ip, asm.Byte),
 		asm.And.Imm(asm.R0, 0xf),
 		asm.LSh.Imm(asm.R0, 2),
-		asm.Mov.Reg(asm.R7, asm.R0), // length of the headers so far
+		asm.Mov.Reg(asm.R7, asm.R0), // R7 accumulates the total length of the headers
 		asm.LoadAbs(ip+6, asm.Half),
 		asm.JSet.Imm(asm.R0, 0x1fff, "size"),
 		asm.Ja.Label("transport"),
@@ -219,8 +225,8 @@ func parseHeaders(notIP string) asm.Instructions {
 	}
 }
 
-// lookupValue returns code that looks up the pair's entry for R1 in f.values and leaves it in R0. The code jumps to
-// missing if there is no entry.
+// lookupValueCode returns code that looks up, in f.values, the entry for the frame's pair of ports and the key in R1.
+// The code leaves the value in R0, or jumps to the label missing if there is no entry.
 func (f *Filters) lookupValue(missing string) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMem(asm.R2, asm.RFP, -4, asm.Word),
@@ -236,16 +242,17 @@ func (f *Filters) lookupValue(missing string) asm.Instructions {
 	}
 }
 
-// loadMask loads a field of the pairMasks that R8 points to.
+// loadMask returns an instruction that loads a field of the pairMasks that R8 points to.
 func loadMask(to asm.Register, offset uintptr) asm.Instruction {
 	return asm.LoadMem(to, asm.R8, int16(offset), asm.Word)
 }
 
-// matchSlots returns code that leaves the mask of matching slots in R7. The code must follow that of parseHeaders.
+// matchSlotsCode returns code that leaves the mask of matching slots in R7. The code must follow that of
+// parseHeadersCode.
 func (f *Filters) matchSlots() asm.Instructions {
 	var m pairMasks
 	code := asm.Instructions{asm.Mov.Imm(asm.R7, 0)}
-	// compare sizes by the sign of their difference, since branches would multiply the verifier's work
+	// Compare sizes by the sign of their difference, since branches would multiply the BPF verifier's work.
 	for i := range int32(Slots) {
 		code = append(code,
 			loadMask(asm.R2, uintptr(4*i)),
@@ -290,8 +297,8 @@ func (f *Filters) countMatches() asm.Instructions {
 	return append(code, label("counted"))
 }
 
-// classify returns code that replaces the rule in R9 by that of the matching slots, and sets wireMask. The code must
-// follow that of [Steering.lookupPair].
+// classifyCode returns code that replaces the rule in R9 with the action of the matching slots, and stores the mask of
+// the matching Wire slots at wireMaskOffset. The code must follow that of Steering.lookupPairCode.
 func (f *Filters) classify() asm.Instructions {
 	var m pairMasks
 	return concatCode(

@@ -17,15 +17,16 @@ import (
 // packets.
 type Flow struct{ Src, Dst netip.AddrPort }
 
-// Flows drops the packets of single TCP connections at the ports of a switch,
-// before [Steering] sees them. It is safe for concurrent use.
+// Flows holds an eBPF program that drops the packets of selected TCP connections at the ports of a switch, before the
+// programs of [Steering] see them. It is safe for concurrent use.
 type Flows struct {
-	cutFlows *ebpf.Map // flow → packets dropped
+	cutFlows *ebpf.Map // maps each blocked flow to the number of its packets that were dropped
 	prog     *ebpf.Program
 }
 
 const (
-	flowKeySize = 40 // source and destination (16 bytes each, IPv4 in the first four), two ports, and padding
+	// size of a map key in bytes: two 16-byte addresses (IPv4 uses the first 4), two ports, and padding
+	flowKeySize = 40
 	maxFlows    = 1 << 16
 )
 
@@ -49,7 +50,8 @@ func LoadFlows() (_ *Flows, err error) {
 	return f, err
 }
 
-// Close releases the program and its map. Where the program is attached, it keeps dropping the flows that were cut.
+// Close releases the program and its map. On devices to which the program is attached, it keeps dropping the packets of
+// blocked flows.
 func (f *Flows) Close() {
 	if f.cutFlows != nil {
 		f.cutFlows.Close()
@@ -59,7 +61,8 @@ func (f *Flows) Close() {
 	}
 }
 
-// Attach runs the program on the ingress of device index in c's namespace, before that of [Steering.AttachPort].
+// Attach runs the program on the ingress of the device with the given index in c's namespace. It runs before the
+// program that [Steering.AttachPort] attached.
 func (f *Flows) Attach(c *link.Conn, index int) error {
 	if err := c.FirstProgram(index, f.prog.FD(), "bo_flow"); err != nil {
 		return asUnsupported(err)
@@ -70,7 +73,7 @@ func (f *Flows) Attach(c *link.Conn, index int) error {
 // Detach removes the program from a device.
 func (f *Flows) Detach(c *link.Conn, index int) error { return c.RemoveFirst(index) }
 
-// Cut drops the packets of a flow from now on.
+// Cut blocks a flow: its packets are dropped until [Flows.Heal] is called.
 func (f *Flows) Cut(flow Flow) error {
 	if err := f.cutFlows.Update(flowKey(flow), uint64(0), ebpf.UpdateNoExist); err != nil &&
 		!errors.Is(err, ebpf.ErrKeyExist) {
@@ -79,7 +82,7 @@ func (f *Flows) Cut(flow Flow) error {
 	return nil
 }
 
-// Heal stops dropping the packets of a flow. Healing a flow that is not cut is not an error.
+// Heal stops dropping the packets of a flow. Healing a flow that is not blocked is not an error.
 func (f *Flows) Heal(flow Flow) error {
 	if err := f.cutFlows.Delete(flowKey(flow)); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
 		return fmt.Errorf("heal flow %s to %s: %w", flow.Src, flow.Dst, err)
@@ -87,7 +90,8 @@ func (f *Flows) Heal(flow Flow) error {
 	return nil
 }
 
-// Dropped returns the number of packets dropped since a flow was cut; ok is false if it is not cut.
+// Dropped returns the number of packets dropped since [Flows.Cut] blocked a flow. ok is false if the flow is not
+// blocked.
 func (f *Flows) Dropped(flow Flow) (n uint64, ok bool) {
 	err := f.cutFlows.Lookup(flowKey(flow), &n)
 	return n, err == nil
@@ -111,8 +115,9 @@ func flowKey(f Flow) (k [flowKeySize]byte) {
 	return k
 }
 
-// code returns the program, which builds the key of the frame's flow at FP-40 and looks it up. LoadAbs and LoadInd
-// return numbers in host byte order, so the program converts them back to network byte order.
+// programCode returns the instructions of the eBPF program, which builds the key of the frame's flow at FP-40 and looks
+// it up. LoadAbs and LoadInd return numbers in host byte order, so the program converts them back to network byte
+// order.
 func (f *Flows) code() asm.Instructions {
 	const key = -flowKeySize
 	store := func(offset int32, at int16, size asm.Size) asm.Instructions {

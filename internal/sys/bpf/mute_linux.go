@@ -6,7 +6,7 @@ import (
 	"brownout/internal/sys/link"
 )
 
-const skbMark = 8 // offset in struct __sk_buff
+const skbMark = 8 // offset of the mark field in struct __sk_buff
 
 // Mute drops every frame that leaves a device, except those from sockets with the given mark, until
 // [link.Conn.RemoveEgress] is called. The device must have the hook that [link.Conn.Ingress] adds.

@@ -12,14 +12,16 @@ import (
 )
 
 const (
-	slowdownPeriod   = 240 * time.Microsecond // shorter than the CPU time of most requests; does not divide a kernel tick
+	// slowdownPeriod is the interval of the timer interrupts. It is shorter than the CPU time of most requests, and is
+	// not a divisor of a kernel tick.
+	slowdownPeriod   = 240 * time.Microsecond
 	maxSlowedCgroups = 64
-	maxBusyWaitLoops = 4000 // bounds the busy wait; the verifier follows each iteration
+	maxBusyWaitLoops = 4000 // limits the iterations of the busy wait, because the BPF verifier simulates each iteration
 )
 
 // A Slowdown makes the CPU slower for the tasks of some cgroups. A timer interrupts each CPU every 240 µs. If the
 // running task is in such a cgroup, the handler busy-waits for a fixed part of the period. The task is thus delayed in
-// proportion to its CPU time, and never while it sleeps. The timers end with this process.
+// proportion to its CPU time, and never while it sleeps. The kernel stops the timers when this process exits.
 type Slowdown struct {
 	groups *ebpf.Map
 	timers []int

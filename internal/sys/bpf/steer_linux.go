@@ -16,17 +16,18 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// MaxPorts is the number of switch ports. Port i is number i+1 in MAC addresses and rules; 0 stands for multicast and,
-// among ports, for the wire (the userspace link emulator).
+// MaxPorts is the maximum number of switch ports. MAC addresses and map keys encode port i as the number i+1. The
+// number 0 means multicast as a destination, and the userspace link emulator in the map of ports.
 const MaxPorts = 63
 
-// MAC returns the address of port i: locally administered, 02 "bo" and the port's number.
+// MAC returns the locally administered MAC address of port i. It consists of 0x02, the letters "bo", two zero bytes and
+// i+1.
 func MAC(i int) net.HardwareAddr { return net.HardwareAddr{0x02, 'b', 'o', 0, 0, byte(i + 1)} }
 
 // A Rule is the action for the frames of one directed pair of ports.
 type Rule uint32
 
-// The rules. NB: the eBPF programs below compare against these values.
+// Actions for the frames of a pair of ports. NB: the eBPF programs below compare against these values.
 const (
 	Pass Rule = iota // forward to the bridge
 	Drop             // drop, including frames that the link emulator still holds
@@ -48,6 +49,7 @@ type Counters struct {
 }
 
 const (
+	// Byte offsets of the fields of Counters.
 	offSeen, offBytes, offDropped, offWired = 0, 8, 16, 24
 	countersSize                            = 32
 	maxPairs                                = 64 * 64
@@ -56,10 +58,10 @@ const (
 	actUnspec = -1 // TC_ACT_UNSPEC: no verdict, so processing of the frame continues
 	actShot   = 2  // TC_ACT_SHOT
 
-	skbLen     = 0   // offsets in struct __sk_buff, include/uapi/linux/bpf.h
-	skbGSOSegs = 164 // requires Linux 5.1
+	skbLen     = 0   // offset of len in struct __sk_buff (include/uapi/linux/bpf.h)
+	skbGSOSegs = 164 // offset of gso_segs in struct __sk_buff; requires Linux 5.1
 
-	wireHeaderSize = 12 // size in bytes of the header for the link emulator that overwrites both MAC addresses
+	wireHeaderSize = 12 // size in bytes of the link emulator's header, which overwrites both MAC addresses of a frame
 )
 
 // A Steering holds the eBPF programs and maps of one switch. It is safe for concurrent use; changing a rule is one
@@ -72,7 +74,7 @@ type Steering struct {
 // Load loads the programs without attaching them. The error is [errors.ErrUnsupported] if eBPF is unavailable.
 func Load() (*Steering, error) {
 	s, err := load()
-	if errors.Is(err, fs.ErrPermission) { // before 5.11, maps count as locked memory
+	if errors.Is(err, fs.ErrPermission) { // before Linux 5.11, BPF maps count against the limit of locked memory
 		if rlimit.RemoveMemlock() == nil {
 			s, err = load()
 		}
@@ -135,7 +137,8 @@ func loadProgram(name string, code asm.Instructions) (*ebpf.Program, error) {
 	return p, nil
 }
 
-// Close releases the programs and maps; attached programs live as long as their devices.
+// Close releases the programs and maps. A program that is attached to a device stays active until the device is
+// destroyed.
 func (s *Steering) Close() {
 	for _, m := range []*ebpf.Map{s.rules, s.counts, s.ports} {
 		if m != nil {
@@ -149,7 +152,8 @@ func (s *Steering) Close() {
 	}
 }
 
-// AttachPort runs the pair program on the ingress of device index in c's namespace, as port i.
+// AttachPort registers the device with the given index in c's namespace as port i. It attaches the ingress program that
+// applies the [Rule] for each frame's source and destination.
 func (s *Steering) AttachPort(c *link.Conn, i, index int) error {
 	if err := s.ports.Put(uint32(i+1), uint32(index)); err != nil {
 		return fmt.Errorf("register port %d: %w", i, err)
@@ -157,7 +161,8 @@ func (s *Steering) AttachPort(c *link.Conn, i, index int) error {
 	return attach(c, index, s.pairProg, "bo_pair")
 }
 
-// AttachWire runs the out program on the ingress of device index, and redirects [Wire] frames to that device.
+// AttachWire registers the device with the given index as the link emulator's TAP, to which [Wire] frames are
+// redirected. It also calls [Steering.AttachOut] for that device.
 func (s *Steering) AttachWire(c *link.Conn, index int) error {
 	if err := s.AttachOut(c, index); err != nil {
 		return err
@@ -168,8 +173,8 @@ func (s *Steering) AttachWire(c *link.Conn, index int) error {
 	return nil
 }
 
-// AttachOut runs the out program on the ingress of device index, so that frames redirected by [To] reach their
-// destination.
+// AttachOut attaches an ingress program to the device with the given index. The program forwards each frame to its
+// destination port, so that frames redirected by [To] are delivered.
 func (s *Steering) AttachOut(c *link.Conn, index int) error {
 	return attach(c, index, s.outProg, "bo_out")
 }
@@ -197,7 +202,7 @@ func (s *Steering) Set(src, dst int, r Rule) error {
 // Counters reads the counters of a directed pair of ports.
 func (s *Steering) Counters(src, dst int) (Counters, error) { return s.readCounters(pairKey(src, dst)) }
 
-// Groups reads the counters of the broadcast and multicast frames that port src sent.
+// Groups returns the counters of the broadcast and multicast frames that port src sent.
 func (s *Steering) Groups(src int) (Counters, error) { return s.readCounters(uint32(src+1) << 6) }
 
 func (s *Steering) readCounters(key uint32) (c Counters, err error) {
@@ -259,7 +264,8 @@ func (s *Steering) lookupPair() asm.Instructions {
 	)
 }
 
-// pairCode is the pair program. classify is nil, or the code of [Filters].
+// pairCode returns the instructions of the program that runs on the ingress of each port and applies the rule for a
+// frame's pair of ports. classify is the packet classification code of [Filters], or nil if there are no filters.
 func (s *Steering) pairCode(classify asm.Instructions) asm.Instructions {
 	var markMatched asm.Instructions
 	if classify != nil {
@@ -318,6 +324,8 @@ func (s *Steering) pairCode(classify asm.Instructions) asm.Instructions {
 	)
 }
 
+// outCode returns the instructions of the program that sends a delayed frame to its destination port, unless the rule
+// for the frame's pair of ports is Drop.
 func (s *Steering) outCode(redirect asm.BuiltinFunc) asm.Instructions {
 	return concatCode(
 		s.lookupPair(),
@@ -353,8 +361,8 @@ func concatCode(parts ...asm.Instructions) (all asm.Instructions) {
 	return all
 }
 
-// Probe tries every step of steering in a private namespace. If a feature is missing, the error names it and matches
-// [errors.ErrUnsupported].
+// Probe checks that the host supports steering, by loading the programs and attaching one in a private network
+// namespace. If a feature is missing, the error names it and matches [errors.ErrUnsupported].
 func Probe() error {
 	s, err := Load()
 	if err != nil {
