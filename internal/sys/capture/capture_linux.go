@@ -15,9 +15,10 @@ import (
 
 // A Frame is a captured Ethernet frame.
 type Frame struct {
-	At     time.Duration // capture time on CLOCK_REALTIME
-	Out    bool          // true if the namespace sent the frame, false if it received it
-	Data   []byte        // valid during the callback only
+	At   time.Duration // capture time on CLOCK_REALTIME
+	Out  bool          // true if the namespace sent the frame, false if it received it
+	Data []byte        // the captured bytes; valid only during the callback of [Socket.Read]
+	// Length is the frame's size in bytes, which exceeds len(Data) if the frame did not fit in the read buffer.
 	Length int
 }
 
@@ -34,7 +35,7 @@ const (
 	maxFrameSize   = 70 << 10 // large enough for a GSO super-packet and its headers
 )
 
-// Open listens on a device of ns.
+// Open starts capturing the frames of a device in the network namespace ns.
 func Open(ns *os.File, device string) (*Socket, error) {
 	s := &Socket{fd: -1, buf: make([]byte, maxFrameSize), oob: make([]byte, 128)}
 	err := netns.Do(ns, func() (err error) {
@@ -64,7 +65,8 @@ func Open(ns *os.File, device string) (*Socket, error) {
 	return s, nil
 }
 
-// maxFramesPerRead is more than the receive buffer holds. It ends a Read that cannot keep up with the traffic.
+// maxFramesPerRead limits the frames that one Read returns, so that Read ends even if frames arrive faster than they
+// are read. It is more than the receive buffer holds.
 const maxFramesPerRead = 1 << 16
 
 // Read calls f for each frame captured since the last call. It does not block.
@@ -113,5 +115,5 @@ func (s *Socket) Lost() uint64 {
 	return s.lostFrames
 }
 
-// Close stops listening.
+// Close stops the capture.
 func (s *Socket) Close() error { return unix.Close(s.fd) }

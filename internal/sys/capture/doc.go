@@ -1,3 +1,3 @@
-// Package capture listens on devices of other network namespaces by packet(7)
-// sockets, with the kernel's time stamps.
+// Package capture captures the frames of devices in other network namespaces, with the kernel's timestamps. It uses
+// packet(7) sockets.
 package capture
