@@ -15,7 +15,7 @@ func threadCPUTime() time.Duration { return readClock(unix.CLOCK_THREAD_CPUTIME_
 // readClock returns the value of a CPU-time clock. It bypasses the Go scheduler, because the system call never blocks.
 func readClock(clock uintptr) time.Duration {
 	var ts unix.Timespec
-	// cannot fail for a valid clock ID
+	// clock_gettime cannot fail for a valid clock ID.
 	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, clock, uintptr(unsafe.Pointer(&ts)), 0)
 	return time.Duration(ts.Nano())
 }
