@@ -12,10 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// recover catches neither panics in other goroutines nor fatal errors, and a supervising parent process would have to
-// relay signals and job control. Instead, this package configures the runtime to end a crash with SIGABRT, and the
-// signal handler re-executes the program. The re-executed program is called the successor. The process keeps its pid
-// and its standard files, and chooses its exit code.
+// stackFileName is the name of the memfd that receives crash stack traces.
 
 const stackFileName = "brownout-crash"
 
@@ -24,11 +21,16 @@ const stackFileName = "brownout-crash"
 var stackFD = func() int {
 	limit := syscall.Rlimit{Max: 1024}
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // cannot fail for a valid resource
-	return int(min(1000, limit.Max-2))                   // Go's soft limit is one below the hard one
+	// the Go runtime sets the soft limit to one below the hard limit
+	return int(min(1000, limit.Max-2))
 }()
 
-// A successor describes the program to execute after a crash. The arguments of execve are prepared in advance, because
-// a signal handler cannot allocate.
+// A reexecArgs describes how to re-execute this program after a crash. The arguments of execve are prepared in advance,
+// because a signal handler cannot allocate.
+//
+// recover catches neither panics in other goroutines nor fatal errors, and a supervising parent process would have to
+// relay signals and job control. Instead, this package configures the runtime to end a crash with SIGABRT, and the
+// signal handler re-executes the program. The process keeps its pid and its standard files, and chooses its exit code.
 type successor struct {
 	path      *byte
 	argv, env []*byte
@@ -64,7 +66,7 @@ func Handle(code int, args, env []string) error {
 	return nil
 }
 
-// sigaction is the kernel's struct on amd64 and arm64.
+// sigaction is the kernel's struct sigaction, with the layout that it has on amd64 and arm64.
 type sigaction struct{ handler, flags, restorer, mask uintptr }
 
 func swapAbortAction(set, old *sigaction) error {
@@ -78,14 +80,16 @@ func swapAbortAction(set, old *sigaction) error {
 
 var ignoreAction = sigaction{handler: 1} // SIG_IGN
 
-// onAbort runs on the signal stack of a runtime that has stopped. It may only make raw system calls.
+// onAbort is the SIGABRT handler, which re-executes the program. It runs on the signal stack after the Go runtime has
+// stopped, so it may only make raw system calls.
 //
 //go:nosplit
 //go:norace
 //go:nocheckptr
 func onAbort() {
 	s := *(**successor)(unsafe.Pointer(&currentSuccessor)) // read the pointer directly, since Load would call the race detector
-	// After a fatal signal the runtime passes SIGQUIT among its threads. A pending one would kill the successor.
+	// After a fatal signal, the runtime passes SIGQUIT among its threads. Ignore SIGQUIT, because a pending one would
+	// kill the re-executed program.
 	_, _, _ = syscall.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGQUIT),
 		uintptr(unsafe.Pointer(&ignoreAction)), 0,
 		unsafe.Sizeof(ignoreAction.mask), 0, 0)
@@ -128,7 +132,8 @@ func Join() {
 	}
 }
 
-// Stacks returns the stack traces that were recorded since [Collect]. It also works in the re-executed program.
+// Stacks returns the stack traces that were recorded since [Collect]. It also works after [Handle] has re-executed the
+// program.
 func Stacks() string {
 	if !isCollecting() {
 		return ""
