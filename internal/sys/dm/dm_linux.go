@@ -44,7 +44,7 @@ const (
 
 	flagSuspend     = 1 << 1
 	flagStatusTable = 1 << 4
-	flagBufferFull  = 1 << 8 // the reply did not fit in the buffer
+	flagBufferFull  = 1 << 8 // set by the kernel if the reply did not fit in the buffer
 	flagSkipLockFS  = 1 << 10
 	flagDeferred    = 1 << 17
 
@@ -142,7 +142,8 @@ func (d Device) Table() (Table, error) {
 	}, nil
 }
 
-// Remove removes the device once its last user has closed it. The error matches [os.ErrNotExist] if it is gone.
+// Remove removes the device once its last user has closed it. The error matches [os.ErrNotExist] if the device does not
+// exist.
 func (d Device) Remove() error {
 	_, _, err := ioctl(cmdRemove, d.Name, flagDeferred, nil)
 	if errors.Is(err, unix.ENXIO) || errors.Is(err, unix.ENODEV) {
@@ -192,8 +193,8 @@ func cString(b []byte) string {
 	return string(b)
 }
 
-// Probe checks that the kernel has the targets. If one is missing, the error names it and matches
-// [errors.ErrUnsupported].
+// Probe checks that the kernel supports the given device-mapper targets, such as "delay". If a target is missing, the
+// error names it and matches [errors.ErrUnsupported].
 func Probe(targets ...string) error {
 	for _, t := range targets {
 		_, _, _ = ioctl(cmdVersion, t, 0, nil) // loads the target's module; the list below shows whether that worked

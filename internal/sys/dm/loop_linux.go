@@ -59,7 +59,7 @@ func Attach(file string) (*Loop, error) {
 // Path returns the path of the device node.
 func (l *Loop) Path() string { return l.f.Name() }
 
-// Source returns a path to the device that is valid in any mount namespace of this process.
+// Source returns a path to the loop device under /proc/self/fd, which is valid in any mount namespace of this process.
 func (l *Loop) Source() string { return fmt.Sprintf("/proc/self/fd/%d", l.f.Fd()) }
 
 // Close releases this reference to the device.
