@@ -11,19 +11,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Poller reports sockets that became readable. It is edge-triggered, and serves one goroutine. The events that a
-// method returns are valid until the next call.
+// A Poller reports sockets that became readable. It is edge-triggered, and only one goroutine may use it. The events
+// that a method returns are valid until the next call.
 type Poller struct {
 	fd, timerFD int
 	file        *os.File // wraps fd, so that Park can wait in the Go runtime's poller
 	raw         syscall.RawConn
-	noPwait2    bool // the kernel lacks epoll_pwait2 (Linux 5.11)
+	noPwait2    bool // true if the kernel lacks epoll_pwait2, which was added in Linux 5.11
 	eventBuf    [256]unix.EpollEvent
 	events      []Event
 }
 
 // An Event reports that a socket is readable.
 type Event struct {
+	// FD is the socket's file descriptor, and ID is the value that was passed to [Poller.Add].
 	FD, ID int
 	Closed bool // the peer closed the connection, or the socket has an error
 }
@@ -50,7 +51,7 @@ func New() (*Poller, error) {
 	return p, nil
 }
 
-// A kernelTimespec is struct __kernel_timespec, which has 64 bits on every architecture.
+// A kernelTimespec is struct __kernel_timespec, whose fields have 64 bits on every architecture.
 type kernelTimespec struct{ sec, nsec int64 }
 
 // Close releases the poller, but not the sockets.
@@ -58,7 +59,7 @@ func (p *Poller) Close() {
 	_, _ = unix.Close(p.timerFD), p.file.Close() // errors do not matter, since neither file buffers data
 }
 
-// Add watches a socket. Its events carry id.
+// Add starts watching the socket fd. The socket's events have id in [Event.ID].
 func (p *Poller) Add(fd, id int) error {
 	ev := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLET, Fd: int32(fd), Pad: int32(id)}
 	return unix.EpollCtl(p.fd, unix.EPOLL_CTL_ADD, fd, &ev)
@@ -111,7 +112,8 @@ func (p *Poller) Wait(d time.Duration) ([]Event, error) {
 	return p.events, nil
 }
 
-// Park waits for events for at most d, and always lets the other goroutines run.
+// Park waits for events for at most d. Unlike [Poller.Wait], it always parks the goroutine, so that other goroutines
+// can run.
 func (p *Poller) Park(d time.Duration) ([]Event, error) {
 	p.events = p.events[:0]
 	var errno syscall.Errno
