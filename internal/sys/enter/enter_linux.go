@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Namespace is a file in /proc/PID/ns and its setns(2) type.
+// A Namespace identifies a Linux namespace by its file in /proc/PID/ns and its setns(2) type.
 type Namespace struct {
 	Path string
 	Kind int
