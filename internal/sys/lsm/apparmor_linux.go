@@ -25,7 +25,7 @@ func readTrimmed(path string) string {
 // attributePath returns the path of one of the calling thread's AppArmor attributes.
 func attributePath(name string) string {
 	const dir = "/proc/thread-self/attr/"
-	if _, err := os.Stat(dir + "apparmor"); err != nil { // before Linux 5.8
+	if _, err := os.Stat(dir + "apparmor"); err != nil { // kernels before Linux 5.8 have no apparmor subdirectory
 		return dir + name
 	}
 	return dir + "apparmor/" + name
@@ -34,9 +34,11 @@ func attributePath(name string) string {
 // CreateNamespace creates an AppArmor policy namespace, which has no profiles.
 //
 // AppArmor attaches a profile by a program's path, even below another root. A profile that describes the host's MySQL
-// thus denies a container's MySQL its own files. Profiles do not attach in another namespace; see [ExecIn].
+// thus denies a container's MySQL access to its own files. The host's profiles do not apply in another namespace; see
+// [ExecIn].
 //
-// It fails if a profile confines this process: the host's administrator then wants its children confined, too.
+// CreateNamespace fails if a profile confines this process, because the host's administrator then wants the process's
+// children to be confined too.
 func CreateNamespace(name string) error {
 	if label := readTrimmed(attributePath("current")); label != "unconfined" {
 		return fmt.Errorf("brownout itself runs under the AppArmor profile %s", label)
@@ -76,8 +78,9 @@ func Namespaces() []string {
 	return names
 }
 
-// ExecIn makes the calling thread's children execute their programs unconfined, in an AppArmor namespace. Their own
-// children stay there. The setting cannot be cleared, so ExecIn locks the goroutine to its thread for good.
+// ExecIn makes the calling thread's children execute their programs unconfined, in an AppArmor namespace. Their
+// descendants stay in that namespace. The setting cannot be cleared, so ExecIn locks the goroutine to its thread
+// permanently.
 func ExecIn(namespace string) error {
 	runtime.LockOSThread()
 	if err := os.WriteFile(attributePath("exec"), []byte("exec :"+namespace+":unconfined"), 0); err != nil {
@@ -86,8 +89,8 @@ func ExecIn(namespace string) error {
 	return nil
 }
 
-// openNamespaces opens the directory of the AppArmor namespaces. Containers have no securityfs, so it uses a mount of
-// its own, which is attached nowhere.
+// openNamespaces opens the securityfs directory that lists the AppArmor namespaces. Containers do not mount securityfs,
+// so openNamespaces creates a detached mount of it.
 func openNamespaces() (*os.File, error) {
 	const path = "apparmor/policy/namespaces"
 	if !AppArmorEnabled() {

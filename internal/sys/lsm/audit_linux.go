@@ -28,13 +28,14 @@ func OpenAuditLog() (*AuditLog, error) {
 	return &AuditLog{os.NewFile(uintptr(fd), "audit log")}, nil
 }
 
-// Watch calls denied for each denial on the host. It returns, and closes the log, after [AuditLog.Stop].
+// Watch calls denied for each access that AppArmor or SELinux denies anywhere on the host. After [AuditLog.Stop], it
+// closes the log and returns.
 func (l *AuditLog) Watch(denied func(Denial)) {
 	defer l.socket.Close()
 	message := make([]byte, 16<<10) // the kernel's records have at most 8970 bytes
 	for {
 		n, err := l.socket.Read(message)
-		if errors.Is(err, unix.ENOBUFS) { // records were lost
+		if errors.Is(err, unix.ENOBUFS) { // the socket's buffer overflowed, and some records were lost
 			continue
 		} else if err != nil {
 			return

@@ -20,8 +20,8 @@ type Denial struct {
 	Profile   string // AppArmor's profile, or SELinux's context of the process
 	PID       int
 	Program   string
-	Operation string // such as "open"
-	Object    string // such as a path; may be empty
+	Operation string // the denied operation, such as "open"
+	Object    string // the object of the operation, such as a path; may be empty
 }
 
 // String describes the denial and a remedy.
@@ -43,7 +43,7 @@ func parseDenial(record string) (d Denial, ok bool) {
 			fields[key] = value
 		}
 	}
-	d.PID, _ = strconv.Atoi(fields["pid"]) // 0 if the kernel acted by itself, as on a received packet
+	d.PID, _ = strconv.Atoi(fields["pid"]) // the PID is 0 if no process caused the access, as for a received packet
 	d.Program = decodeAuditString(fields["comm"])
 	d.Object = decodeAuditString(cmp.Or(fields["path"], fields["name"], fields["capname"], fields["family"]))
 	_, permissions, denied := strings.Cut(record, "avc:  denied  { ")
