@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Programs returns a device's ingress filters in order: eBPF programs by name, others by kind.
+// Programs returns the names of a device's ingress filters, in the order in which they run. For a filter that is not an
+// eBPF program, it returns the filter's kind.
 func (c *Conn) Programs(index int) (names []string, err error) {
 	all, err := c.handle.FilterList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}},
 		netlink.HANDLE_MIN_INGRESS)
@@ -46,7 +47,7 @@ func (c *Conn) Passes(index int) (bool, error) {
 	return l.Attrs().RawFlags&running == running, nil
 }
 
-// Direct reports whether the route to an address uses a device and no gateway.
+// Direct reports whether the route to an address goes through the device with the given index, without a gateway.
 func (c *Conn) Direct(index int, to netip.Addr) (bool, error) {
 	routes, err := c.handle.RouteGet(to.AsSlice())
 	if errors.Is(err, unix.ENETUNREACH) || errors.Is(err, unix.EHOSTUNREACH) {

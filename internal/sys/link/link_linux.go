@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Conn is a netlink socket inside one namespace. It can be used from several
-// goroutines; the kernel takes requests one at a time anyway.
+// A Conn is a netlink socket inside one network namespace. It is safe for concurrent use; the kernel handles its
+// requests one at a time.
 type Conn struct{ handle *netlink.Handle }
 
-// At opens a Conn inside ns. It holds the namespace until it is closed.
+// At opens a Conn inside the network namespace ns. The Conn keeps the namespace alive until it is closed.
 func At(ns *os.File) (*Conn, error) {
 	h, err := netlink.NewHandleAt(netns.NsHandle(ns.Fd()), unix.NETLINK_ROUTE)
 	if err != nil {
@@ -41,8 +41,8 @@ func (c *Conn) Bridge(name string, index, mtu int) error {
 	return nil
 }
 
-// A Veth is a pair of devices: a port on a bridge of this namespace and its
-// peer in another.
+// A Veth describes a veth pair. One end, the port, joins a bridge in the Conn's namespace. The other end, the peer, is
+// in another namespace.
 type Veth struct {
 	Name    string // port name, in the Conn's namespace
 	Index   int    // port's interface index, chosen by the caller
@@ -68,7 +68,8 @@ func (c *Conn) Veth(v Veth) error {
 	return nil
 }
 
-// Couple creates a veth pair within this namespace, up and without addresses, and returns the second end's index.
+// Couple creates a veth pair with both ends in this namespace, and brings both up without addresses. It returns the
+// index of the end named peerName.
 func (c *Conn) Couple(name string, index, mtu int, peerName string) (int, error) {
 	l := netlink.NewVeth(newLinkAttrs(name, index, mtu))
 	l.PeerName = peerName
@@ -140,8 +141,8 @@ func (c *Conn) Up(index int) error {
 	return nil
 }
 
-// Running waits until a device that was brought up passes frames. It drops them for a moment after its peer comes up:
-// the kernel activates it from a work queue, and a bridge port starts forwarding even later.
+// Running waits until a device that was brought up can forward frames. A device drops frames for a moment after its
+// peer comes up, because the kernel activates it from a work queue, and a bridge port starts forwarding even later.
 func (c *Conn) Running(ctx context.Context, index int) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -162,7 +163,7 @@ func (c *Conn) Running(ctx context.Context, index int) error {
 	}
 }
 
-// Local waits until the local route for ip exists: for IPv6 the kernel adds it asynchronously.
+// Local waits until the local route for ip exists. For an IPv6 address, the kernel adds that route asynchronously.
 func (c *Conn) Local(ctx context.Context, ip netip.Addr) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -275,8 +276,8 @@ const (
 	programsHandle  = 1
 )
 
-// Program runs a loaded eBPF program of type sched_cls on every frame that a device receives, for the rest of the
-// device's life. The device must have the hook that [Conn.Ingress] adds.
+// Program attaches a loaded eBPF program of type sched_cls to a device's ingress, where it runs on every received frame
+// until the device is destroyed. The device must have the hook that [Conn.Ingress] adds.
 func (c *Conn) Program(index, fd int, name string) error {
 	return c.attachIngressProgram(index, fd, name, defaultPriority)
 }
@@ -323,8 +324,8 @@ func ingressAttrs(index int, priority uint16) netlink.FilterAttrs {
 	}
 }
 
-// RouteCongestion sets the congestion control on the route to a device's subnet. The host restricts a namespace's
-// default to a few algorithms, but allows any on a route.
+// RouteCongestion sets the TCP congestion control algorithm on the route to a device's subnet. The host allows only a
+// few algorithms as a namespace's default, but allows any algorithm on a route.
 func (c *Conn) RouteCongestion(index int, p netip.Prefix, congestion string) error {
 	r := &netlink.Route{
 		LinkIndex: index, Dst: &net.IPNet{
@@ -356,7 +357,8 @@ func (c *Conn) LocalCongestion(index int, a netip.Addr, congestion string) error
 		r.Scope = netlink.SCOPE_HOST
 		r.Src = a.AsSlice()
 	} else {
-		r.Protocol = unix.RTPROT_STATIC // the kernel's route cannot be replaced, so add this one and then delete it
+		// the kernel's own route cannot be replaced, so add a static route and then delete the kernel's
+		r.Protocol = unix.RTPROT_STATIC
 	}
 	err := c.handle.RouteReplace(r)
 	if err == nil && a.Is6() {

@@ -12,7 +12,7 @@ import (
 // A Setting is a sysctl of a network namespace: a path below /proc/sys/net and its value.
 type Setting struct{ Path, Value string }
 
-// Sysctl applies settings in ns, in order, up to the first error. ns must be a namespace that brownout created.
+// Sysctl applies settings in ns, in order, and stops at the first error. ns must be a namespace that brownout created.
 func Sysctl(ns *os.File, settings ...Setting) error {
 	return netns.Do(ns, func() error {
 		for _, s := range settings {
@@ -40,8 +40,8 @@ func Congestion(ns *os.File, names ...string) (chosen string, err error) {
 	return chosen, err
 }
 
-// CongestionKnown checks that the kernel has loaded a congestion control. A route accepts any name, and connections
-// then silently use the default.
+// CongestionKnown returns an error unless the kernel has loaded the named TCP congestion control algorithm. The check
+// is needed because a route accepts any name, and connections then silently use the default.
 func CongestionKnown(ns *os.File, name string) error {
 	return netns.Do(ns, func() error {
 		b, err := os.ReadFile("/proc/sys/net/ipv4/tcp_available_congestion_control")

@@ -37,7 +37,8 @@ func Tap(ns *os.File, name string) (*os.File, error) {
 	return file, err
 }
 
-// ProbeTap returns [errors.ErrUnsupported] if the host cannot create a TAP. It creates none.
+// ProbeTap returns an error that matches [errors.ErrUnsupported] if the host cannot create a TAP device. It does not
+// create a device.
 func ProbeTap() error {
 	fd, err := openTun()
 	if err == nil {
@@ -47,7 +48,7 @@ func ProbeTap() error {
 }
 
 // openTun opens the TUN device as a raw file descriptor, not through [os.Open]. The device cannot be polled until it is
-// configured as a TAP, and Go would then treat the file as unpollable for good.
+// configured as a TAP, so os.Open would mark the file as permanently unpollable.
 func openTun() (int, error) {
 	fd, err := unix.Open(tunPath, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	switch {
