@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Overlay mounts a writable overlay of lower at the directory at. Changes go to upper; work is an empty directory on
-// the same file system. If the kernel allows it, the overlay is volatile (never synced), because the unmount would
-// otherwise sync that whole file system.
+// Overlay mounts a writable overlay of the directory lower on the directory at. Changes are written to upper; work must
+// be an empty directory on the same file system as upper. If the kernel allows it, the overlay is volatile (never
+// synced), because the unmount would otherwise sync that whole file system.
 func Overlay(lower, upper, work, at string) error {
 	var fds []any
 	for _, dir := range []string{lower, upper, work} { // pass descriptors, since a path may contain a comma or a colon
@@ -24,7 +24,7 @@ func Overlay(lower, upper, work, at string) error {
 	}
 	options := fmt.Sprintf("lowerdir=/proc/self/fd/%d,upperdir=/proc/self/fd/%d,workdir=/proc/self/fd/%d", fds...)
 	err := unix.Mount("overlay", at, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options+",volatile")
-	if errors.Is(err, unix.EINVAL) { // before Linux 5.10
+	if errors.Is(err, unix.EINVAL) { // kernels before Linux 5.10 reject the volatile option
 		err = unix.Mount("overlay", at, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options)
 	}
 	if err != nil {
@@ -69,7 +69,8 @@ func Attach(tree *os.File, at string) error {
 		unix.MoveMount(int(tree.Fd()), "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH))
 }
 
-// ReadOnly makes one mount read-only. It keeps the flags that a user namespace may not clear.
+// ReadOnly remounts one mount as read-only. It preserves the nosuid, nodev and noexec flags, which a process in a user
+// namespace may not clear.
 func ReadOnly(at string) error {
 	var st unix.Statfs_t
 	err := unix.Statfs(at, &st)

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Private cuts the propagation of mounts between this namespace and all
-// others, both ways. systemd makes / shared, and new namespaces inherit that.
+// Private stops the propagation of mounts between this namespace and all others, in both directions. That is needed
+// because systemd makes / a shared mount, and new namespaces inherit the setting.
 func Private() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
@@ -20,7 +20,7 @@ func Private() error {
 	return nil
 }
 
-// Bind bind-mounts from at to, recursively. Both must exist, and be both files or both directories.
+// Bind recursively bind-mounts the path from onto the path to. Both must exist, and be both files or both directories.
 func Bind(from, to string) error {
 	if err := unix.Mount(from, to, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("bind %s to %s: %w", from, to, err)
@@ -59,7 +59,7 @@ func AllowExec(path string) {
 	}
 }
 
-// Tmpfs mounts a tmpfs of at most size bytes, whose root gets mode.
+// Tmpfs mounts a tmpfs that holds at most size bytes. Its root directory gets the permissions in mode.
 func Tmpfs(at string, size int64, mode os.FileMode) error {
 	if err := unix.Mount("brownout", at, "tmpfs", unix.MS_NOSUID,
 		fmt.Sprintf("mode=%o,size=%d", mode.Perm(), size)); err != nil {
@@ -76,7 +76,7 @@ func Proc(at string) error {
 	return nil
 }
 
-// A device is a character device that programs expect.
+// A device describes a character device node that programs expect in /dev.
 type device struct {
 	name         string
 	major, minor uint32
@@ -127,8 +127,8 @@ func bindDevice(from, to string) error {
 	return Bind(from, to)
 }
 
-// Part bind-mounts path from the tree at from read-only below root. A symbolic link (such as /bin to usr/bin) is
-// recreated instead. A missing path is skipped.
+// Part bind-mounts from/path read-only at root/path. If the source is a symbolic link (such as /bin to usr/bin), Part
+// recreates the link instead. It does nothing if the source does not exist.
 func Part(from, root, path string) error {
 	source := filepath.Join(from, path)
 	to := filepath.Join(root, path)
