@@ -15,10 +15,10 @@ import (
 	"brownout/internal/seed"
 )
 
-// Addresses in each node's network namespace. Queries from ProbeIP are subject to the same rules as others, but are not
-// counted.
+// Addresses in each node's network namespace. The DNS server listens on IP and Addr, and probes send their queries from
+// ProbeIP. Queries from ProbeIP are subject to the same rules as others, but are not counted.
 const (
-	IP      = "127.0.0.11" // same as Docker's, so that a configuration that hard-codes its resolver works
+	IP      = "127.0.0.11" // the address of Docker's resolver, so that configurations that hard-code it work
 	Addr    = IP + ":53"
 	ProbeIP = "127.0.0.12"
 )
@@ -35,7 +35,8 @@ const (
 	maxNames          = 64     // maximum number of distinct names in [Counts.Names]
 )
 
-// A Match identifies what a rule does, and to which names.
+// A Match identifies a [Rule] by its kind and by the names to which it applies. It is the key of the per-rule counters
+// in [Counts].
 type Match struct {
 	Kind    string
 	Pattern string // a canonical name in which * stands for any text; "" for all names
@@ -59,7 +60,9 @@ type Rule struct {
 
 // Counts holds the cumulative query counts of a server, excluding queries from probes.
 type Counts struct {
-	Names    map[string]int
+	// Names holds the number of queries for each name, for at most maxNames names.
+	Names map[string]int
+	// Matched holds the number of queries that matched each rule.
 	Matched  map[Match]int
 	Affected map[Match]int // number of queries whose reply differed from that of a healthy server
 }
@@ -75,10 +78,11 @@ type Server struct {
 	rules    []Rule
 	counts   Counts
 	nodeRNG  *rand.Rand
-	probeRNG *rand.Rand // separate, so that probes do not change which of the node's queries fail
+	probeRNG *rand.Rand // a separate generator for probes, so that they do not change which of the node's queries fail
 }
 
-// Serve answers on conn until [Server.Close]. runSeed and node determine which queries fail.
+// Serve starts a DNS server that answers queries on conn until [Server.Close] is called. runSeed and node seed the
+// random choice of the queries that fail.
 func Serve(conn net.PacketConn, zone Zone, runSeed uint64, node string) (*Server, error) {
 	s := &Server{
 		closing: make(chan struct{}), delaySlots: make(chan struct{}, maxDelayedReplies), zone: zone,
@@ -138,7 +142,7 @@ func (s *Server) handle(w dns.ResponseWriter, query *dns.Msg) {
 	from, _ := netip.ParseAddrPort(w.RemoteAddr().String())
 	reply, delay := s.buildReply(query, from.Addr().String() == ProbeIP)
 	if reply != nil && (delay == 0 || s.delayReply(delay)) {
-		_ = w.WriteMsg(reply) // the resolver may have given up
+		_ = w.WriteMsg(reply) // ignore the error, since the client may have stopped waiting
 	}
 }
 
@@ -169,7 +173,7 @@ func (s *Server) buildReply(query *dns.Msg, probe bool) (reply *dns.Msg, delay t
 	if probe {
 		rng = s.probeRNG
 	}
-	affected := map[Match]bool{} // has a key for each rule that matches
+	affected := map[Match]bool{} // has an entry for each matching rule; the value is true if the rule changed the reply
 	var failure, frozen Rule
 	for _, r := range s.rules {
 		if !r.Covers(name) {
@@ -187,7 +191,7 @@ func (s *Server) buildReply(query *dns.Msg, probe bool) (reply *dns.Msg, delay t
 	reply = new(dns.Msg).SetReply(query)
 	reply.Authoritative = true
 	reply.RecursionAvailable = true
-	reply.Compress = true // so that the addresses of 25 replicas fit into 512 bytes
+	reply.Compress = true // compress names, so that the addresses of 25 replicas fit into 512 bytes
 	reply.Answer, reply.Rcode = s.zone.answer(q)
 	switch {
 	case failure.Error == Timeout:

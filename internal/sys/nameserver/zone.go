@@ -49,8 +49,9 @@ func (z Zone) Names() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// answer returns the records and the response code for a question. A name that has no record of the requested type
-// still exists: after NXDOMAIN for AAAA, musl would discard the A record too.
+// answer returns the records and the response code for a question. For a known name that has no record of the requested
+// type, it returns success without records. It must not return NXDOMAIN, because musl discards the A record if the AAAA
+// query gets NXDOMAIN.
 func (z Zone) answer(q dns.Question) (records []dns.RR, code int) {
 	code = dns.RcodeNameError
 	header := dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: dns.ClassINET, Ttl: ttl}
