@@ -15,6 +15,7 @@ import (
 // neither a login nor TLS, and all methods accept it. Its JSON encoding contains the secrets: it is sent to helper
 // processes, and must never be written to a file.
 type Access struct {
+	// Auth holds the credentials; it is the zero value if the target needs no login.
 	Auth Login `json:"auth,omitzero"`
 	TLS  *TLS  `json:"tls,omitempty"`
 

@@ -22,9 +22,10 @@ type TLS struct {
 	Key        []byte `json:"key,omitempty"`
 	ServerName string `json:"server_name,omitempty"`
 
-	parseOnce    sync.Once // sets the fields below
-	roots        *x509.CertPool
-	keyPair      tls.Certificate
+	parseOnce sync.Once // ensures that Check parses the PEM text only once; Check sets the fields below
+	roots     *x509.CertPool
+	keyPair   tls.Certificate
+	// invalidField is the name of the scenario field that parseErr refers to: "ca", "cert" or "key".
 	invalidField string
 	parseErr     error
 }
@@ -55,6 +56,8 @@ func (t *TLS) parsePEM() (field string, err error) {
 	return "", nil
 }
 
+// verify checks the certificate chain that the server at addr presented. If the chain is not valid, it returns a
+// [RefusedError] with a remedy.
 func (t *TLS) verify(addr string, chain []*x509.Certificate) error {
 	options := x509.VerifyOptions{Roots: t.roots, DNSName: t.ServerName, Intermediates: x509.NewCertPool()}
 	for _, c := range chain[1:] {
@@ -92,7 +95,8 @@ func (a *Access) Dial(base DialFunc, alpn ...string) DialFunc {
 	}
 }
 
-// DialAny is [Access.Dial] for an HTTP port that may lack TLS although the store has it, as an exporter's does.
+// DialAny is like [Access.Dial], but falls back to plaintext if the server does not speak TLS. It is meant for an HTTP
+// port that may lack TLS although the store uses TLS, such as the port of a metrics exporter.
 func (a *Access) DialAny(base DialFunc) DialFunc {
 	base = dialOrDefault(base)
 	if !a.HasTLS() {
@@ -145,7 +149,7 @@ func (a *Access) ForDriver(raw net.Conn) (config *tls.Config, explain func(error
 	if !a.HasTLS() {
 		return nil, func(err error) error { return err }
 	}
-	_, _ = a.TLS.Check() // only to parse the PEM text, which was validated when the files were read
+	_, _ = a.TLS.Check() // the call only parses the PEM text, which was validated when the files were read
 	c := &tlsConn{settings: a.TLS, addr: raw.RemoteAddr().String()}
 	return c.config(nil), c.classify
 }
@@ -156,7 +160,7 @@ type tlsConn struct {
 	settings      *TLS
 	addr          string
 	certRequested bool        // the server requested a client certificate; constant after the handshake
-	receivedData  atomic.Bool // the server has sent data, so a later alert is not a refusal
+	receivedData  atomic.Bool // true once the server has sent data; a TLS alert after that is not a refusal
 	refusal       atomic.Pointer[RefusedError]
 }
 
@@ -164,7 +168,7 @@ func (c *tlsConn) config(alpn []string) *tls.Config {
 	t := c.settings
 	return &tls.Config{
 		ServerName: t.ServerName, NextProtos: alpn,
-		InsecureSkipVerify: true, // VerifyConnection replaces the default check, which insists on a name
+		InsecureSkipVerify: true, // VerifyConnection replaces the default check, which requires a server name
 		VerifyConnection: func(s tls.ConnectionState) error {
 			return t.verify(c.addr, s.PeerCertificates)
 		},
@@ -186,7 +190,7 @@ func (c *tlsConn) Read(p []byte) (int, error) {
 func (c *tlsConn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	if err != nil && !c.receivedData.Load() && !errors.Is(err, os.ErrDeadlineExceeded) {
-		// The server has closed the connection, and its alert may be unread.
+		// The server has closed the connection. Try to read the TLS alert that it may have sent before.
 		_ = c.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
 		if _, alert := c.Read(make([]byte, 1)); Refused(alert) {
 			return n, alert
@@ -210,7 +214,7 @@ func (c *tlsConn) classify(err error) error {
 	var e RefusedError
 	switch {
 	case strings.Contains(alert, "record"), strings.Contains(alert, "internal error"):
-		// a fault can also cause these alerts
+		// An injected fault can also cause these alerts, so they do not count as a refusal.
 		return err
 	case !c.certRequested:
 		e = RefusedError{addr + " refused the TLS handshake", "check target.tls; the node must support TLS 1.2 or 1.3"}
@@ -251,7 +255,7 @@ func TLSUnsupported(addr string) error {
 	return &RefusedError{addr + " does not speak TLS", "remove target.tls, or set port to the node's TLS port"}
 }
 
-// detectTLSTimeout bounds [Access.MissingTLS]. A server without TLS may never answer a handshake.
+// detectTLSTimeout is the timeout of [Access.MissingTLS]. A server without TLS may never answer a handshake.
 const detectTLSTimeout = 200 * time.Millisecond
 
 // MissingTLS returns [TLSRequired] if TLS is not configured and the server at addr presents a certificate, and
