@@ -9,16 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A timerfdAlarm is an alarm backed by a timerfd. The runtime's own timers wake a process twice: it sleeps for whole
-// milliseconds, and then for the remainder. The alarm uses raw system calls, because ordinary ones wake the runtime's
-// sysmon thread, which watches for blocking calls.
+// A timerfdAlarm is an alarm backed by a timerfd. The Go runtime's own timers would wake the process twice, because the
+// runtime sleeps first for whole milliseconds and then for the remainder. The alarm uses raw system calls, because
+// ordinary ones wake the runtime's sysmon thread, which watches for blocking calls.
 type timerfdAlarm struct {
 	file *os.File
 	conn syscall.RawConn
 	fd   int
 
-	read        func(fd uintptr) bool // the method value of expired, created only once
-	expirations uint64                // number of expirations since the timer was set
+	// the readExpirations method, stored so that each wait does not create a new method value
+	read        func(fd uintptr) bool
+	expirations uint64 // number of expirations since the timer was set
 }
 
 func newAlarm() alarm {
@@ -45,6 +46,7 @@ func (c *timerfdAlarm) set(d time.Duration) {
 
 func (c *timerfdAlarm) wait() error { return c.conn.Read(c.read) }
 
+// readExpirations reads the timerfd without blocking, and reports whether the timer has expired.
 func (c *timerfdAlarm) expired(fd uintptr) bool {
 	n, _, _ := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&c.expirations)), unsafe.Sizeof(c.expirations))
 	return n == unsafe.Sizeof(c.expirations)

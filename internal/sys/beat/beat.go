@@ -10,17 +10,19 @@ import (
 	"time"
 )
 
-// A Ticker is like a [time.Ticker], but fires at multiples of its period, plus a phase, on a process-wide time line.
+// A Ticker is like a [time.Ticker], but all Tickers of a process count time from the same epoch. A Ticker fires at each
+// multiple of its period plus its phase, so Tickers with the same period and phase fire together.
 type Ticker struct {
 	C             <-chan time.Time // the scheduled time of each tick
 	c             chan time.Time
 	period, phase time.Duration
 	due           time.Duration // time of the next tick, relative to epoch
-	// longest wake-up delay since the last call of Late; negative if the ticker has not fired since
+	// maxDelay is the longest delay between a tick's due time and the wake-up, since the last call of [Ticker.Late]. It
+	// is negative if the ticker has not fired since that call.
 	maxDelay time.Duration
 }
 
-// An alarm wakes one goroutine.
+// An alarm is a resettable one-shot timer for which a single goroutine waits.
 type alarm interface {
 	set(d time.Duration) // schedules the alarm to fire after d, replacing any earlier setting
 	wait() error
@@ -108,7 +110,7 @@ func dispatchTicks(a alarm) {
 			mu.Unlock()
 			return
 		}
-		if err != nil { // should not happen; fall back to a runtime timer
+		if err != nil { // the wait is not expected to fail; if it does, fall back to a runtime timer
 			a.close()
 			a = newRuntimeAlarm()
 			sharedAlarm = a
