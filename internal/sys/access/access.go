@@ -74,8 +74,8 @@ func Refused(err error) bool {
 
 // LoginRefused returns the error for a server that rejects the credentials, or requires missing ones. answer is the
 // server's reply.
-func (a *Access) LoginRefused(addr, answer string) error {
-	e := &RefusedError{What: addr + " refused the login (" + answer + ")"}
+func (a *Access) LoginRefused(addr, serverReply string) error {
+	e := &RefusedError{What: addr + " refused the login (" + serverReply + ")"}
 	switch l := a.Login(); {
 	case l.Token != "":
 		e.Remedy = "correct target.auth.token"
@@ -84,13 +84,13 @@ func (a *Access) LoginRefused(addr, answer string) error {
 	case l.Password != "":
 		e.Remedy = "correct target.auth.password, or add target.auth.user"
 	default:
-		e.What = addr + " requires a login (" + answer + ")"
+		e.What = addr + " requires a login (" + serverReply + ")"
 		e.Remedy = "add target.auth, with user and password or with token"
 	}
 	return e
 }
 
 // Forbidden returns the error for a server that accepts the login but denies a request.
-func Forbidden(addr, answer string) error {
-	return &RefusedError{addr + " denied a request (" + answer + ")", "set target.auth to a user with that permission"}
+func Forbidden(addr, serverReply string) error {
+	return &RefusedError{addr + " denied a request (" + serverReply + ")", "set target.auth to a user with that permission"}
 }

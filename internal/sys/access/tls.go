@@ -56,9 +56,9 @@ func (t *TLS) parsePEM() (field string, err error) {
 	return "", nil
 }
 
-// verify checks the certificate chain that the server at addr presented. If the chain is not valid, it returns a
+// verifyServerChain checks the certificate chain that the server at addr presented. If the chain is not valid, it returns a
 // [RefusedError] with a remedy.
-func (t *TLS) verify(addr string, chain []*x509.Certificate) error {
+func (t *TLS) verifyServerChain(addr string, chain []*x509.Certificate) error {
 	options := x509.VerifyOptions{Roots: t.roots, DNSName: t.ServerName, Intermediates: x509.NewCertPool()}
 	for _, c := range chain[1:] {
 		options.Intermediates.AddCert(c)
@@ -135,10 +135,10 @@ func (a *Access) handshake(ctx context.Context, raw net.Conn, alpn []string) (ne
 		return nil, errors.Join(err, raw.Close())
 	}
 	c := &tlsConn{settings: t, addr: raw.RemoteAddr().String()}
-	c.Conn = tls.Client(raw, c.config(alpn))
+	c.Conn = tls.Client(raw, c.newTLSConfig(alpn))
 	if err := c.HandshakeContext(ctx); err != nil {
 		_ = raw.Close() // the handshake error is the one to report
-		return nil, c.classify(err)
+		return nil, c.convertAlertToRefusal(err)
 	}
 	return c, nil
 }
@@ -151,7 +151,7 @@ func (a *Access) ForDriver(raw net.Conn) (config *tls.Config, explain func(error
 	}
 	_, _ = a.TLS.Check() // the call only parses the PEM text, which was validated when the files were read
 	c := &tlsConn{settings: a.TLS, addr: raw.RemoteAddr().String()}
-	return c.config(nil), c.classify
+	return c.newTLSConfig(nil), c.convertAlertToRefusal
 }
 
 // A tlsConn is a TLS connection that converts the server's handshake alerts to a [RefusedError].
@@ -164,13 +164,13 @@ type tlsConn struct {
 	refusal       atomic.Pointer[RefusedError]
 }
 
-func (c *tlsConn) config(alpn []string) *tls.Config {
+func (c *tlsConn) newTLSConfig(alpn []string) *tls.Config {
 	t := c.settings
 	return &tls.Config{
 		ServerName: t.ServerName, NextProtos: alpn,
 		InsecureSkipVerify: true, // VerifyConnection replaces the default check, which requires a server name
 		VerifyConnection: func(s tls.ConnectionState) error {
-			return t.verify(c.addr, s.PeerCertificates)
+			return t.verifyServerChain(c.addr, s.PeerCertificates)
 		},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			c.certRequested = true
@@ -184,7 +184,7 @@ func (c *tlsConn) Read(p []byte) (int, error) {
 	if n > 0 {
 		c.receivedData.Store(true)
 	}
-	return n, c.classify(err)
+	return n, c.convertAlertToRefusal(err)
 }
 
 func (c *tlsConn) Write(p []byte) (int, error) {
@@ -202,9 +202,9 @@ func (c *tlsConn) Write(p []byte) (int, error) {
 // Close closes the socket without sending close_notify, which would block if a fault has filled the send buffer.
 func (c *tlsConn) Close() error { return c.NetConn().Close() }
 
-// classify converts a TLS alert that refuses the handshake to a [RefusedError] and records it for [RefusalOn]. It
+// convertAlertToRefusal converts a TLS alert that refuses the handshake to a [RefusedError] and records it for [RefusalOn]. It
 // returns other errors unchanged.
-func (c *tlsConn) classify(err error) error {
+func (c *tlsConn) convertAlertToRefusal(err error) error {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Op != "remote error" || c.receivedData.Load() {
 		return err

@@ -50,7 +50,7 @@ func httpGet(t *testing.T, dial access.DialFunc, addr string) error {
 	return err
 }
 
-func TestTLSRefusalNamesTheScenarioFieldToFix(t *testing.T) {
+func TestTLSHandshakeErrorNamesTheConfigFieldToFix(t *testing.T) {
 	own := accesstest.TLS(t)
 	other := accesstest.TLS(t)
 	secure := startServer(t, own)
@@ -76,7 +76,7 @@ func TestTLSRefusalNamesTheScenarioFieldToFix(t *testing.T) {
 	}
 }
 
-func TestOnlyDialAnyAcceptsAServerWithoutTLS(t *testing.T) {
+func TestDialAnyFallsBackToPlaintextButDialFails(t *testing.T) {
 	plain := startServer(t, nil)
 	a := &access.Access{TLS: accesstest.TLS(t)}
 	if err := httpGet(t, a.DialAny(nil), plain); err != nil {
