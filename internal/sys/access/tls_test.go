@@ -58,12 +58,12 @@ func TestTLSHandshakeErrorNamesTheConfigFieldToFix(t *testing.T) {
 		files *access.TLS
 		want  string
 	}{
-		"any name":       {own, ""},
-		"the right name": {&access.TLS{CA: own.CA, Cert: own.Cert, Key: own.Key, ServerName: "db"}, ""},
-		"another name":   {&access.TLS{CA: own.CA, ServerName: "web"}, "target.tls.server_name"},
-		"another CA":     {other, "target.tls.ca"},
-		"no certificate": {&access.TLS{CA: own.CA}, "add target.tls.cert"},
-		"another client": {&access.TLS{CA: own.CA, Cert: other.Cert, Key: other.Key}, "correct target.tls.cert"},
+		"no server name configured":             {own, ""},
+		"matching server name":                  {&access.TLS{CA: own.CA, Cert: own.Cert, Key: own.Key, ServerName: "db"}, ""},
+		"wrong server name":                     {&access.TLS{CA: own.CA, ServerName: "web"}, "target.tls.server_name"},
+		"server certificate from an unknown CA": {other, "target.tls.ca"},
+		"no client certificate":                 {&access.TLS{CA: own.CA}, "add target.tls.cert"},
+		"client certificate from an unknown CA": {&access.TLS{CA: own.CA, Cert: other.Cert, Key: other.Key}, "correct target.tls.cert"},
 	} {
 		a := &access.Access{TLS: tt.files}
 		for _, dial := range []access.DialFunc{a.Dial(nil), a.DialAny(nil)} {
