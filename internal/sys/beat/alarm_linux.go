@@ -18,7 +18,7 @@ type timerfdAlarm struct {
 	fd   int
 
 	// the readExpirations method, stored so that each wait does not create a new method value
-	read        func(fd uintptr) bool
+	readFunc    func(fd uintptr) bool
 	expirations uint64 // number of expirations since the timer was set
 }
 
@@ -34,7 +34,7 @@ func newAlarm() alarm {
 		return newRuntimeAlarm()
 	}
 	c := &timerfdAlarm{file: f, conn: conn, fd: fd}
-	c.read = c.expired
+	c.readFunc = c.readExpirations
 	return c
 }
 
@@ -44,10 +44,10 @@ func (c *timerfdAlarm) set(d time.Duration) {
 	_, _, _ = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(c.fd), 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
 }
 
-func (c *timerfdAlarm) wait() error { return c.conn.Read(c.read) }
+func (c *timerfdAlarm) wait() error { return c.conn.Read(c.readFunc) }
 
 // readExpirations reads the timerfd without blocking, and reports whether the timer has expired.
-func (c *timerfdAlarm) expired(fd uintptr) bool {
+func (c *timerfdAlarm) readExpirations(fd uintptr) bool {
 	n, _, _ := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&c.expirations)), unsafe.Sizeof(c.expirations))
 	return n == unsafe.Sizeof(c.expirations)
 }

@@ -16,7 +16,7 @@ type Ticker struct {
 	C             <-chan time.Time // the scheduled time of each tick
 	c             chan time.Time
 	period, phase time.Duration
-	due           time.Duration // time of the next tick, relative to epoch
+	nextTick      time.Duration // time of the next tick, relative to epoch
 	// maxDelay is the longest delay between a tick's due time and the wake-up, since the last call of [Ticker.Late]. It
 	// is negative if the ticker has not fired since that call.
 	maxDelay time.Duration
@@ -76,7 +76,7 @@ func (t *Ticker) Number(tick time.Time) int64 { return int64(tick.Sub(epoch) / t
 
 // scheduleAfter sets t.due to the first tick time after now.
 func (t *Ticker) scheduleAfter(now time.Duration) {
-	t.due = (now-t.phase+t.period)/t.period*t.period + t.phase
+	t.nextTick = (now-t.phase+t.period)/t.period*t.period + t.phase
 }
 
 // Late returns the longest wake-up delay since the last call, whether or not the ticks were received. ok is false if
@@ -94,7 +94,7 @@ func (t *Ticker) Late() (d time.Duration, ok bool) {
 func armAlarm() {
 	first := time.Duration(0)
 	if len(tickers) > 0 {
-		first = slices.MinFunc(tickers, func(a, b *Ticker) int { return int(a.due - b.due) }).due
+		first = slices.MinFunc(tickers, func(a, b *Ticker) int { return int(a.nextTick - b.nextTick) }).nextTick
 	}
 	sharedAlarm.set(max(first-time.Since(epoch), 1))
 }
@@ -117,12 +117,12 @@ func dispatchTicks(a alarm) {
 		}
 		now := time.Since(epoch)
 		for _, t := range tickers {
-			if t.due > now {
+			if t.nextTick > now {
 				continue
 			}
-			t.maxDelay = max(t.maxDelay, now-t.due)
+			t.maxDelay = max(t.maxDelay, now-t.nextTick)
 			select {
-			case t.c <- epoch.Add(t.due):
+			case t.c <- epoch.Add(t.nextTick):
 			default: // the receiver is behind, so drop this tick
 			}
 			t.scheduleAfter(now)
