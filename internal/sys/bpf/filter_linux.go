@@ -34,9 +34,9 @@ const Device = Wire + 1
 // filters. Only ports with filters run this program. For each packet, it computes the masks of the slots that accept
 // the packet's size, protocol and ports, and intersects the three masks. Filters is not safe for concurrent use.
 type Filters struct {
-	pairs        *ebpf.Map // maps a pair of ports to its pairMasks
+	masksByPair  *ebpf.Map // maps a pair of ports to its pairMasks
 	values       *ebpf.Map // maps (pair, port) to a slot mask, and (pair, deviceKeyFlag, slot mask) to a device index
-	counts       *ebpf.Map // maps a pair of ports to the number of packets that matched each slot
+	matchCounts  *ebpf.Map // maps a pair of ports to the number of packets that matched each slot
 	prog         *ebpf.Program
 	valuesByPair map[uint32]map[uint32]uint32 // a copy of the entries in values, indexed by pair
 }
@@ -53,10 +53,10 @@ type pairMasks struct {
 const (
 	// A key of Filters.values has the pair of ports above bit pairShift. Its low 16 bits are a TCP or UDP port, or a
 	// mask of slots if deviceKeyFlag is set.
-	pairShift  = 17
-	deviceKey  = 1 << 16
-	skbGSOSize = 176 // offset of gso_size in struct __sk_buff (Linux 5.7)
-	wireMask   = -28 // stack offset of the mask of matched slots whose action is Wire
+	pairShift        = 17
+	deviceKeyFlag    = 1 << 16
+	skbGSOSizeOffset = 176 // offset of gso_size in struct __sk_buff (Linux 5.7)
+	wireMaskOffset   = -28 // stack offset of the mask of matched slots whose action is Wire
 )
 
 // LoadFilters loads the filter program without attaching it.
@@ -71,11 +71,11 @@ func (s *Steering) LoadFilters() (_ *Filters, err error) {
 		}
 		return m
 	}
-	f.pairs = hash("bo_filters", unsafe.Sizeof(pairMasks{}), maxPairs)
+	f.masksByPair = hash("bo_filters", unsafe.Sizeof(pairMasks{}), maxPairs)
 	f.values = hash("bo_values", 4, 32*maxPairs)
-	f.counts = hash("bo_matched", 8*Slots, maxPairs)
+	f.matchCounts = hash("bo_matched", 8*Slots, maxPairs)
 	if err == nil {
-		f.prog, err = loadProgram("bo_pair", s.pairCode(f.classify()))
+		f.prog, err = loadProgram("bo_pair", s.pairCode(f.classifyCode()))
 	}
 	if err == nil {
 		return f, nil
@@ -89,9 +89,9 @@ func (s *Steering) LoadFilters() (_ *Filters, err error) {
 
 // Close releases the program and its maps. The program stays active on the devices to which it is attached.
 func (f *Filters) Close() {
-	f.pairs.Close()
+	f.masksByPair.Close()
 	f.values.Close()
-	f.counts.Close()
+	f.matchCounts.Close()
 	f.prog.Close()
 }
 
@@ -107,7 +107,7 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 	pair := pairKey(src, dst)
 	values := map[uint32]uint32{}
 	for mask, index := range devices {
-		values[pair<<pairShift|deviceKey|uint32(mask)] = uint32(index)
+		values[pair<<pairShift|deviceKeyFlag|uint32(mask)] = uint32(index)
 	}
 	var m pairMasks
 	for i, s := range slots {
@@ -133,12 +133,12 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 	}
 	var errs []error
 	if f.valuesByPair[pair] == nil {
-		errs = append(errs, f.counts.Put(pair, [Slots]uint64{}))
+		errs = append(errs, f.matchCounts.Put(pair, [Slots]uint64{}))
 	}
 	for k, v := range values {
 		errs = append(errs, f.values.Put(k, v))
 	}
-	errs = append(errs, f.pairs.Put(pair, &m))
+	errs = append(errs, f.masksByPair.Put(pair, &m))
 	for k := range f.valuesByPair[pair] {
 		if _, stays := values[k]; !stays {
 			_ = f.values.Delete(k) // Delete fails only if an earlier Put failed
@@ -153,34 +153,34 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 
 // Matched returns the total number of packets that have matched each slot of a pair, excluding link probes.
 func (f *Filters) Matched(src, dst int) (packets [Slots]uint64) {
-	_ = f.counts.Lookup(pairKey(src, dst), &packets) // a pair that never had a filter has no entry
+	_ = f.matchCounts.Lookup(pairKey(src, dst), &packets) // a pair that never had a filter has no entry
 	return packets
 }
 
 // Stack offsets of the variables that the code of classifyCode uses. They lie below the variables of the code that
 // Steering.pairCode generates.
 const (
-	savedPackets, savedCounters, savedRule = -40, -48, -56
-	sourcePort, destinationPort, ttl       = -60, -64, -68
-	valueKey                               = -72
+	savedPacketsOffset, savedCountersOffset, savedRuleOffset = -40, -48, -56
+	sourcePortOffset, destinationPortOffset, ttlOffset       = -60, -64, -68
+	valueKeyOffset                                           = -72
 )
 
-// label returns a named jump target. It clobbers R0.
-func label(name string) asm.Instruction { return asm.Mov.Imm(asm.R0, 0).WithSymbol(name) }
+// jumpLabel returns a named jump target. It clobbers R0.
+func jumpLabel(name string) asm.Instruction { return asm.Mov.Imm(asm.R0, 0).WithSymbol(name) }
 
-// parseHeaders returns code that leaves the IP protocol in R9, the packet's on-wire size in R1, and the ports and TTL
+// parseHeadersCode returns code that leaves the IP protocol in R9, the packet's on-wire size in R1, and the ports and TTL
 // on the stack. Fragments after the first have no ports. The code jumps to notIP for a non-IP frame.
-func parseHeaders(notIP string) asm.Instructions {
+func parseHeadersCode(notIP string) asm.Instructions {
 	const ip = 14
 	return asm.Instructions{
-		asm.StoreImm(asm.RFP, sourcePort, 0, asm.Word),
-		asm.StoreImm(asm.RFP, destinationPort, 0, asm.Word),
-		asm.StoreImm(asm.RFP, ttl, 0, asm.Word),
+		asm.StoreImm(asm.RFP, sourcePortOffset, 0, asm.Word),
+		asm.StoreImm(asm.RFP, destinationPortOffset, 0, asm.Word),
+		asm.StoreImm(asm.RFP, ttlOffset, 0, asm.Word),
 		asm.LoadAbs(12, asm.Half),
 		asm.JEq.Imm(asm.R0, unix.ETH_P_IPV6, "six"),
 		asm.JNE.Imm(asm.R0, unix.ETH_P_IP, notIP),
 		asm.LoadAbs(ip+8, asm.Byte),
-		asm.StoreMem(asm.RFP, ttl, asm.R0, asm.Word),
+		asm.StoreMem(asm.RFP, ttlOffset, asm.R0, asm.Word),
 		asm.LoadAbs(ip+9, asm.Byte),
 		asm.Mov.Reg(asm.R9, asm.R0),
 		asm.LoadAbs(ip, asm.Byte),
@@ -204,9 +204,9 @@ func parseHeaders(notIP string) asm.Instructions {
 		asm.JEq.Imm(asm.R9, unix.IPPROTO_TCP, "ports").WithSymbol("transport"),
 		asm.JNE.Imm(asm.R9, unix.IPPROTO_UDP, "size"),
 		asm.LoadInd(asm.R0, asm.R7, ip, asm.Half).WithSymbol("ports"),
-		asm.StoreMem(asm.RFP, sourcePort, asm.R0, asm.Word),
+		asm.StoreMem(asm.RFP, sourcePortOffset, asm.R0, asm.Word),
 		asm.LoadInd(asm.R0, asm.R7, ip+2, asm.Half),
-		asm.StoreMem(asm.RFP, destinationPort, asm.R0, asm.Word),
+		asm.StoreMem(asm.RFP, destinationPortOffset, asm.R0, asm.Word),
 		asm.Mov.Imm(asm.R0, 8),
 		asm.JEq.Imm(asm.R9, unix.IPPROTO_UDP, "headers"),
 		asm.LoadInd(asm.R0, asm.R7, ip+12, asm.Byte),
@@ -214,28 +214,28 @@ func parseHeaders(notIP string) asm.Instructions {
 		asm.LSh.Imm(asm.R0, 2),
 		asm.Add.Reg(asm.R7, asm.R0).WithSymbol("headers"),
 
-		asm.LoadMem(asm.R1, asm.R6, skbLen, asm.Word).WithSymbol("size"),
+		asm.LoadMem(asm.R1, asm.R6, skbLenOffset, asm.Word).WithSymbol("size"),
 		asm.Sub.Imm(asm.R1, ip),
-		asm.LoadMem(asm.R2, asm.R6, skbGSOSize, asm.Word),
+		asm.LoadMem(asm.R2, asm.R6, skbGSOSizeOffset, asm.Word),
 		asm.JEq.Imm(asm.R2, 0, "parsed"),
 		asm.Add.Reg(asm.R2, asm.R7),
 		asm.JGE.Reg(asm.R2, asm.R1, "parsed"),
 		asm.Mov.Reg(asm.R1, asm.R2),
-		label("parsed"),
+		jumpLabel("parsed"),
 	}
 }
 
 // lookupValueCode returns code that looks up, in f.values, the entry for the frame's pair of ports and the key in R1.
 // The code leaves the value in R0, or jumps to the label missing if there is no entry.
-func (f *Filters) lookupValue(missing string) asm.Instructions {
+func (f *Filters) lookupValueCode(missing string) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMem(asm.R2, asm.RFP, -4, asm.Word),
 		asm.LSh.Imm(asm.R2, pairShift),
 		asm.Or.Reg(asm.R2, asm.R1),
-		asm.StoreMem(asm.RFP, valueKey, asm.R2, asm.Word),
+		asm.StoreMem(asm.RFP, valueKeyOffset, asm.R2, asm.Word),
 		asm.LoadMapPtr(asm.R1, f.values.FD()),
 		asm.Mov.Reg(asm.R2, asm.RFP),
-		asm.Add.Imm(asm.R2, valueKey),
+		asm.Add.Imm(asm.R2, valueKeyOffset),
 		asm.FnMapLookupElem.Call(),
 		asm.JEq.Imm(asm.R0, 0, missing),
 		asm.LoadMem(asm.R0, asm.R0, 0, asm.Word),
@@ -249,7 +249,7 @@ func loadMask(to asm.Register, offset uintptr) asm.Instruction {
 
 // matchSlotsCode returns code that leaves the mask of matching slots in R7. The code must follow that of
 // parseHeadersCode.
-func (f *Filters) matchSlots() asm.Instructions {
+func (f *Filters) matchSlotsCode() asm.Instructions {
 	var m pairMasks
 	code := asm.Instructions{asm.Mov.Imm(asm.R7, 0)}
 	// Compare sizes by the sign of their difference, since branches would multiply the BPF verifier's work.
@@ -269,53 +269,53 @@ func (f *Filters) matchSlots() asm.Instructions {
 		loadMask(asm.R2, unsafe.Offsetof(m.Other)),
 		asm.And.Reg(asm.R7, asm.R2).WithSymbol("protocol"),
 		loadMask(asm.R9, unsafe.Offsetof(m.AnyPort)))
-	for _, port := range []int16{sourcePort, destinationPort} {
+	for _, port := range []int16{sourcePortOffset, destinationPortOffset} {
 		unlisted := fmt.Sprint("unlisted", port)
 		code = append(code, asm.LoadMem(asm.R1, asm.RFP, port, asm.Word))
-		code = append(code, f.lookupValue(unlisted)...)
-		code = append(code, asm.Or.Reg(asm.R9, asm.R0), label(unlisted))
+		code = append(code, f.lookupValueCode(unlisted)...)
+		code = append(code, asm.Or.Reg(asm.R9, asm.R0), jumpLabel(unlisted))
 	}
 	return append(code, asm.And.Reg(asm.R7, asm.R9))
 }
 
-// countMatches returns code that adds the packet to the counters of the slots in R7, unless the packet is a probe.
-func (f *Filters) countMatches() asm.Instructions {
+// countMatchesCode returns code that adds the packet to the counters of the slots in R7, unless the packet is a probe.
+func (f *Filters) countMatchesCode() asm.Instructions {
 	code := append(asm.Instructions{
-		asm.LoadMem(asm.R1, asm.RFP, ttl, asm.Word),
+		asm.LoadMem(asm.R1, asm.RFP, ttlOffset, asm.Word),
 		asm.JEq.Imm(asm.R1, netns.ProbeTTL, "counted"),
 		asm.JEq.Imm(asm.R1, netns.CraftedTTL, "counted"),
-	}, lookup(f.counts, "counted")...)
+	}, mapLookupCode(f.matchCounts, "counted")...)
 	for i := range int32(Slots) {
 		code = append(code,
 			asm.Mov.Reg(asm.R1, asm.R7),
 			asm.RSh.Imm(asm.R1, i),
 			asm.And.Imm(asm.R1, 1),
-			asm.LoadMem(asm.R2, asm.RFP, savedPackets, asm.DWord),
+			asm.LoadMem(asm.R2, asm.RFP, savedPacketsOffset, asm.DWord),
 			asm.Mul.Reg(asm.R1, asm.R2),
 			asm.AddAtomic.Mem(asm.R0, asm.R1, asm.DWord, int16(8*i)))
 	}
-	return append(code, label("counted"))
+	return append(code, jumpLabel("counted"))
 }
 
 // classifyCode returns code that replaces the rule in R9 with the action of the matching slots, and stores the mask of
 // the matching Wire slots at wireMaskOffset. The code must follow that of Steering.lookupPairCode.
-func (f *Filters) classify() asm.Instructions {
+func (f *Filters) classifyCode() asm.Instructions {
 	var m pairMasks
 	return concatCode(
-		asm.Instructions{asm.StoreImm(asm.RFP, wireMask, 0, asm.Word)},
-		lookup(f.pairs, "classified"),
+		asm.Instructions{asm.StoreImm(asm.RFP, wireMaskOffset, 0, asm.Word)},
+		mapLookupCode(f.masksByPair, "classified"),
 		asm.Instructions{
-			asm.StoreMem(asm.RFP, savedPackets, asm.R7, asm.DWord),
-			asm.StoreMem(asm.RFP, savedCounters, asm.R8, asm.DWord),
-			asm.StoreMem(asm.RFP, savedRule, asm.R9, asm.DWord),
+			asm.StoreMem(asm.RFP, savedPacketsOffset, asm.R7, asm.DWord),
+			asm.StoreMem(asm.RFP, savedCountersOffset, asm.R8, asm.DWord),
+			asm.StoreMem(asm.RFP, savedRuleOffset, asm.R9, asm.DWord),
 			asm.Mov.Reg(asm.R8, asm.R0),
 		},
-		parseHeaders("unmatched"),
-		f.matchSlots(),
+		parseHeadersCode("unmatched"),
+		f.matchSlotsCode(),
 		asm.Instructions{asm.JEq.Imm(asm.R7, 0, "unmatched")},
-		f.countMatches(),
+		f.countMatchesCode(),
 		asm.Instructions{
-			asm.LoadMem(asm.R9, asm.RFP, savedRule, asm.DWord),
+			asm.LoadMem(asm.R9, asm.RFP, savedRuleOffset, asm.DWord),
 			asm.JEq.Imm(asm.R9, int32(Drop), "restore"),
 			asm.Mov.Imm(asm.R9, int32(Drop)),
 			loadMask(asm.R1, unsafe.Offsetof(m.Drop)),
@@ -323,20 +323,20 @@ func (f *Filters) classify() asm.Instructions {
 			asm.Mov.Imm(asm.R9, int32(Wire)),
 			loadMask(asm.R1, unsafe.Offsetof(m.Wire)),
 			asm.And.Reg(asm.R1, asm.R7),
-			asm.StoreMem(asm.RFP, wireMask, asm.R1, asm.Word),
+			asm.StoreMem(asm.RFP, wireMaskOffset, asm.R1, asm.Word),
 			asm.JNE.Imm(asm.R1, 0, "restore"),
 			loadMask(asm.R1, unsafe.Offsetof(m.Device)),
 			asm.And.Reg(asm.R1, asm.R7),
-			asm.Or.Imm(asm.R1, deviceKey),
+			asm.Or.Imm(asm.R1, deviceKeyFlag),
 		},
-		f.lookupValue("unmatched"),
+		f.lookupValueCode("unmatched"),
 		asm.Instructions{
 			asm.Mov.Reg(asm.R9, asm.R0),
 			asm.Ja.Label("restore"),
-			asm.LoadMem(asm.R9, asm.RFP, savedRule, asm.DWord).WithSymbol("unmatched"),
-			asm.LoadMem(asm.R7, asm.RFP, savedPackets, asm.DWord).WithSymbol("restore"),
-			asm.LoadMem(asm.R8, asm.RFP, savedCounters, asm.DWord),
-			label("classified"),
+			asm.LoadMem(asm.R9, asm.RFP, savedRuleOffset, asm.DWord).WithSymbol("unmatched"),
+			asm.LoadMem(asm.R7, asm.RFP, savedPacketsOffset, asm.DWord).WithSymbol("restore"),
+			asm.LoadMem(asm.R8, asm.RFP, savedCountersOffset, asm.DWord),
+			jumpLabel("classified"),
 		},
 	)
 }

@@ -20,8 +20,8 @@ type Flow struct{ Src, Dst netip.AddrPort }
 // Flows holds an eBPF program that drops the packets of selected TCP connections at the ports of a switch, before the
 // programs of [Steering] see them. It is safe for concurrent use.
 type Flows struct {
-	cutFlows *ebpf.Map // maps each blocked flow to the number of its packets that were dropped
-	prog     *ebpf.Program
+	blockedFlows *ebpf.Map // maps each blocked flow to the number of its packets that were dropped
+	prog         *ebpf.Program
 }
 
 const (
@@ -39,22 +39,22 @@ func LoadFlows() (_ *Flows, err error) {
 			err = asUnsupported(err)
 		}
 	}()
-	f.cutFlows, err = ebpf.NewMap(&ebpf.MapSpec{
+	f.blockedFlows, err = ebpf.NewMap(&ebpf.MapSpec{
 		Name: "bo_flows", Type: ebpf.Hash, KeySize: flowKeySize, ValueSize: 8,
 		MaxEntries: maxFlows,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("make map bo_flows: %w", err)
 	}
-	f.prog, err = loadProgram("bo_flow", f.code())
+	f.prog, err = loadProgram("bo_flow", f.programCode())
 	return f, err
 }
 
 // Close releases the program and its map. On devices to which the program is attached, it keeps dropping the packets of
 // blocked flows.
 func (f *Flows) Close() {
-	if f.cutFlows != nil {
-		f.cutFlows.Close()
+	if f.blockedFlows != nil {
+		f.blockedFlows.Close()
 	}
 	if f.prog != nil {
 		f.prog.Close()
@@ -75,7 +75,7 @@ func (f *Flows) Detach(c *link.Conn, index int) error { return c.RemoveFirst(ind
 
 // Cut blocks a flow: its packets are dropped until [Flows.Heal] is called.
 func (f *Flows) Cut(flow Flow) error {
-	if err := f.cutFlows.Update(flowKey(flow), uint64(0), ebpf.UpdateNoExist); err != nil &&
+	if err := f.blockedFlows.Update(flowKey(flow), uint64(0), ebpf.UpdateNoExist); err != nil &&
 		!errors.Is(err, ebpf.ErrKeyExist) {
 		return fmt.Errorf("cut flow %s to %s: %w", flow.Src, flow.Dst, err)
 	}
@@ -84,7 +84,7 @@ func (f *Flows) Cut(flow Flow) error {
 
 // Heal stops dropping the packets of a flow. Healing a flow that is not blocked is not an error.
 func (f *Flows) Heal(flow Flow) error {
-	if err := f.cutFlows.Delete(flowKey(flow)); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
+	if err := f.blockedFlows.Delete(flowKey(flow)); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
 		return fmt.Errorf("heal flow %s to %s: %w", flow.Src, flow.Dst, err)
 	}
 	return nil
@@ -93,7 +93,7 @@ func (f *Flows) Heal(flow Flow) error {
 // Dropped returns the number of packets dropped since [Flows.Cut] blocked a flow. ok is false if the flow is not
 // blocked.
 func (f *Flows) Dropped(flow Flow) (n uint64, ok bool) {
-	err := f.cutFlows.Lookup(flowKey(flow), &n)
+	err := f.blockedFlows.Lookup(flowKey(flow), &n)
 	return n, err == nil
 }
 
@@ -118,7 +118,7 @@ func flowKey(f Flow) (k [flowKeySize]byte) {
 // programCode returns the instructions of the eBPF program, which builds the key of the frame's flow at FP-40 and looks
 // it up. LoadAbs and LoadInd return numbers in host byte order, so the program converts them back to network byte
 // order.
-func (f *Flows) code() asm.Instructions {
+func (f *Flows) programCode() asm.Instructions {
 	const key = -flowKeySize
 	store := func(offset int32, at int16, size asm.Size) asm.Instructions {
 		ins := asm.Instructions{asm.LoadAbs(offset, size)}
@@ -136,7 +136,7 @@ func (f *Flows) code() asm.Instructions {
 			asm.And.Imm(asm.R0, portMask),
 			asm.HostTo(asm.BE, asm.R0, asm.Word),
 			asm.StoreMem(asm.RFP, key+32, asm.R0, asm.Word),
-			asm.LoadMapPtr(asm.R1, f.cutFlows.FD()),
+			asm.LoadMapPtr(asm.R1, f.blockedFlows.FD()),
 			asm.Mov.Reg(asm.R2, asm.RFP),
 			asm.Add.Imm(asm.R2, key),
 			asm.FnMapLookupElem.Call(),
@@ -183,7 +183,7 @@ func (f *Flows) code() asm.Instructions {
 			asm.JSet.Imm(asm.R0, syn, "new"),
 		},
 		lookupFlow(-1),
-		asm.Instructions{asm.Ja.Label("pass"), label("new")},
+		asm.Instructions{asm.Ja.Label("pass"), jumpLabel("new")},
 		lookupFlow(0),
 		lookupFlow(0xffff),
 		lookupFlow(^0xffff),
@@ -191,9 +191,9 @@ func (f *Flows) code() asm.Instructions {
 			asm.Ja.Label("pass"),
 			asm.Mov.Imm(asm.R1, 1).WithSymbol("cut"),
 			asm.AddAtomic.Mem(asm.R0, asm.R1, asm.DWord, 0),
-			asm.Mov.Imm(asm.R0, actShot),
+			asm.Mov.Imm(asm.R0, tcActShot),
 			asm.Return(),
-			asm.Mov.Imm(asm.R0, actUnspec).WithSymbol("pass"),
+			asm.Mov.Imm(asm.R0, tcActUnspec).WithSymbol("pass"),
 			asm.Return(),
 		},
 	)

@@ -37,7 +37,7 @@ func tcpFrame(src, dst netip.AddrPort, words int, flags byte) []byte {
 	return append(b, tcp...)
 }
 
-func TestFlowsDropsOnlyPacketsOfCutFlows(t *testing.T) {
+func TestFlowProgramDropsOnlyPacketsOfBlockedTCPFlows(t *testing.T) {
 	needs.Host(t, needs.Root)
 	f, err := LoadFlows()
 	needs.Supported(t, err)
@@ -46,7 +46,7 @@ func TestFlowsDropsOnlyPacketsOfCutFlows(t *testing.T) {
 	a, b, other := at("10.77.0.1:4000"), at("10.77.0.2:6379"), at("10.77.0.1:4001")
 	a6, b6 := at("[fd77::1]:4000"), at("[fd77::2]:6379")
 	anyA, anyB := netip.AddrPortFrom(a.Addr(), 0), netip.AddrPortFrom(b.Addr(), 0)
-	const ack, syn, next, shot = 0x10, 0x02, ^uint32(0), uint32(actShot)
+	const ack, syn, next, shot = 0x10, 0x02, ^uint32(0), uint32(tcActShot)
 	cut := []Flow{{a, b}, {a6, b6}, {anyB, anyA}}
 	for _, flow := range cut {
 		if err := f.Cut(flow); err != nil {

@@ -6,16 +6,16 @@ import (
 	"brownout/internal/sys/link"
 )
 
-const skbMark = 8 // offset of the mark field in struct __sk_buff
+const skbMarkOffset = 8 // offset of the mark field in struct __sk_buff
 
 // Mute drops every frame that leaves a device, except those from sockets with the given mark, until
 // [link.Conn.RemoveEgress] is called. The device must have the hook that [link.Conn.Ingress] adds.
 func Mute(c *link.Conn, index int, mark int32) error {
 	p, err := loadProgram("bo_mute", asm.Instructions{
-		asm.LoadMem(asm.R2, asm.R1, skbMark, asm.Word),
-		asm.Mov.Imm(asm.R0, actUnspec),
+		asm.LoadMem(asm.R2, asm.R1, skbMarkOffset, asm.Word),
+		asm.Mov.Imm(asm.R0, tcActUnspec),
 		asm.JEq.Imm(asm.R2, mark, "return"),
-		asm.Mov.Imm(asm.R0, actShot),
+		asm.Mov.Imm(asm.R0, tcActShot),
 		asm.Return().WithSymbol("return"),
 	})
 	if err != nil {

@@ -23,8 +23,8 @@ const (
 // running task is in such a cgroup, the handler busy-waits for a fixed part of the period. The task is thus delayed in
 // proportion to its CPU time, and never while it sleeps. The kernel stops the timers when this process exits.
 type Slowdown struct {
-	groups *ebpf.Map
-	timers []int
+	slowedCgroups *ebpf.Map
+	timerFDs      []int
 }
 
 // NewSlowdown starts the timers on the given CPUs. The CPU time of an added cgroup rises by the given fraction, from 0
@@ -36,7 +36,7 @@ func NewSlowdown(cpus []int, fraction float64) (_ *Slowdown, err error) {
 			s.Close()
 		}
 	}()
-	s.groups, err = ebpf.NewMap(&ebpf.MapSpec{
+	s.slowedCgroups, err = ebpf.NewMap(&ebpf.MapSpec{
 		Name: "bo_slow", Type: ebpf.Hash, KeySize: 8, ValueSize: 4, MaxEntries: maxSlowedCgroups,
 	})
 	if err != nil {
@@ -44,7 +44,7 @@ func NewSlowdown(cpus []int, fraction float64) (_ *Slowdown, err error) {
 	}
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{
 		Name: "bo_slow", Type: ebpf.PerfEvent, License: "Dual MIT/GPL",
-		Instructions: busyWait(s.groups, time.Duration(float64(slowdownPeriod)*fraction/(1+fraction))),
+		Instructions: busyWaitCode(s.slowedCgroups, time.Duration(float64(slowdownPeriod)*fraction/(1+fraction))),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("load program bo_slow: %w", err)
@@ -59,7 +59,7 @@ func NewSlowdown(cpus []int, fraction float64) (_ *Slowdown, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("perf_event_open: %w", err)
 		}
-		s.timers = append(s.timers, fd)
+		s.timerFDs = append(s.timerFDs, fd)
 		if err := unix.IoctlSetInt(fd, unix.PERF_EVENT_IOC_SET_BPF, p.FD()); err != nil {
 			return nil, fmt.Errorf("attach program bo_slow: %w", err)
 		}
@@ -68,11 +68,11 @@ func NewSlowdown(cpus []int, fraction float64) (_ *Slowdown, err error) {
 }
 
 // Add slows down the cgroup with this id, which is the inode number of its directory in the v2 hierarchy.
-func (s *Slowdown) Add(cgroup uint64) error { return s.groups.Put(cgroup, uint32(1)) }
+func (s *Slowdown) Add(cgroup uint64) error { return s.slowedCgroups.Put(cgroup, uint32(1)) }
 
 // Remove returns a cgroup to full speed.
 func (s *Slowdown) Remove(cgroup uint64) error {
-	if err := s.groups.Delete(cgroup); !errors.Is(err, ebpf.ErrKeyNotExist) {
+	if err := s.slowedCgroups.Delete(cgroup); !errors.Is(err, ebpf.ErrKeyNotExist) {
 		return err
 	}
 	return nil
@@ -80,15 +80,15 @@ func (s *Slowdown) Remove(cgroup uint64) error {
 
 // Close stops the timers.
 func (s *Slowdown) Close() {
-	for _, fd := range s.timers {
+	for _, fd := range s.timerFDs {
 		unix.Close(fd)
 	}
-	s.timers = nil
-	s.groups.Close()
+	s.timerFDs = nil
+	s.slowedCgroups.Close()
 }
 
-// busyWait returns the timer handler, which spins for the duration wait if the current task's cgroup is in groups.
-func busyWait(groups *ebpf.Map, wait time.Duration) asm.Instructions {
+// busyWaitCode returns the timer handler, which spins for the duration wait if the current task's cgroup is in groups.
+func busyWaitCode(groups *ebpf.Map, wait time.Duration) asm.Instructions {
 	return asm.Instructions{
 		asm.FnGetCurrentCgroupId.Call(),
 		asm.StoreMem(asm.RFP, -8, asm.R0, asm.DWord),

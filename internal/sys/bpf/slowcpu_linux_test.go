@@ -15,7 +15,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestSlowdownRaisesCPUTimeOnlyInAddedCgroup(t *testing.T) {
+func TestSlowdownRaisesCPUTimeOnlyInSelectedCgroup(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("sh"))
 	host, err := cgroup.Discover()
 	needs.Supported(t, err)

@@ -53,30 +53,30 @@ const (
 	offSeen, offBytes, offDropped, offWired = 0, 8, 16, 24
 	countersSize                            = 32
 	maxPairs                                = 64 * 64
-	wirePortNumber                          = 0
+	emulatorPortNumber                      = 0
 
-	actUnspec = -1 // TC_ACT_UNSPEC: no verdict, so processing of the frame continues
-	actShot   = 2  // TC_ACT_SHOT
+	tcActUnspec = -1 // TC_ACT_UNSPEC: no verdict, so processing of the frame continues
+	tcActShot   = 2  // TC_ACT_SHOT
 
-	skbLen     = 0   // offset of len in struct __sk_buff (include/uapi/linux/bpf.h)
-	skbGSOSegs = 164 // offset of gso_segs in struct __sk_buff; requires Linux 5.1
+	skbLenOffset     = 0   // offset of len in struct __sk_buff (include/uapi/linux/bpf.h)
+	skbGSOSegsOffset = 164 // offset of gso_segs in struct __sk_buff; requires Linux 5.1
 
-	wireHeaderSize = 12 // size in bytes of the link emulator's header, which overwrites both MAC addresses of a frame
+	emulatorHeaderSize = 12 // size in bytes of the link emulator's header, which overwrites both MAC addresses of a frame
 )
 
 // A Steering holds the eBPF programs and maps of one switch. It is safe for concurrent use; changing a rule is one
 // atomic store.
 type Steering struct {
-	rules, counts, ports *ebpf.Map
-	pairProg, outProg    *ebpf.Program
+	rules, counts, ports         *ebpf.Map
+	portIngressProg, forwardProg *ebpf.Program
 }
 
 // Load loads the programs without attaching them. The error is [errors.ErrUnsupported] if eBPF is unavailable.
 func Load() (*Steering, error) {
-	s, err := load()
+	s, err := loadSteering()
 	if errors.Is(err, fs.ErrPermission) { // before Linux 5.11, BPF maps count against the limit of locked memory
 		if rlimit.RemoveMemlock() == nil {
-			s, err = load()
+			s, err = loadSteering()
 		}
 	}
 	if err != nil {
@@ -85,7 +85,7 @@ func Load() (*Steering, error) {
 	return s, nil
 }
 
-func load() (_ *Steering, err error) {
+func loadSteering() (_ *Steering, err error) {
 	s := &Steering{}
 	defer func() {
 		if err != nil {
@@ -114,13 +114,13 @@ func load() (_ *Steering, err error) {
 			return nil, fmt.Errorf("fill map bo_rules: %w", err)
 		}
 	}
-	if s.pairProg, err = loadProgram("bo_pair", s.pairCode(nil)); err != nil {
+	if s.portIngressProg, err = loadProgram("bo_pair", s.pairCode(nil)); err != nil {
 		return nil, err
 	}
 	// Redirect straight into the peer device in the destination's namespace, which saves a third of the link emulator's
 	// time. Before Linux 5.10, redirect out of the port instead.
-	if s.outProg, err = loadProgram("bo_out", s.outCode(asm.FnRedirectPeer)); err != nil {
-		s.outProg, err = loadProgram("bo_out", s.outCode(asm.FnRedirect))
+	if s.forwardProg, err = loadProgram("bo_out", s.forwardCode(asm.FnRedirectPeer)); err != nil {
+		s.forwardProg, err = loadProgram("bo_out", s.forwardCode(asm.FnRedirect))
 	}
 	return s, err
 }
@@ -145,7 +145,7 @@ func (s *Steering) Close() {
 			m.Close()
 		}
 	}
-	for _, p := range []*ebpf.Program{s.pairProg, s.outProg} {
+	for _, p := range []*ebpf.Program{s.portIngressProg, s.forwardProg} {
 		if p != nil {
 			p.Close()
 		}
@@ -158,7 +158,7 @@ func (s *Steering) AttachPort(c *link.Conn, i, index int) error {
 	if err := s.ports.Put(uint32(i+1), uint32(index)); err != nil {
 		return fmt.Errorf("register port %d: %w", i, err)
 	}
-	return attach(c, index, s.pairProg, "bo_pair")
+	return attachIngressProgram(c, index, s.portIngressProg, "bo_pair")
 }
 
 // AttachWire registers the device with the given index as the link emulator's TAP, to which [Wire] frames are
@@ -167,7 +167,7 @@ func (s *Steering) AttachWire(c *link.Conn, index int) error {
 	if err := s.AttachOut(c, index); err != nil {
 		return err
 	}
-	if err := s.ports.Put(uint32(wirePortNumber), uint32(index)); err != nil {
+	if err := s.ports.Put(uint32(emulatorPortNumber), uint32(index)); err != nil {
 		return fmt.Errorf("register wire: %w", err)
 	}
 	return nil
@@ -176,10 +176,10 @@ func (s *Steering) AttachWire(c *link.Conn, index int) error {
 // AttachOut attaches an ingress program to the device with the given index. The program forwards each frame to its
 // destination port, so that frames redirected by [To] are delivered.
 func (s *Steering) AttachOut(c *link.Conn, index int) error {
-	return attach(c, index, s.outProg, "bo_out")
+	return attachIngressProgram(c, index, s.forwardProg, "bo_out")
 }
 
-func attach(c *link.Conn, index int, p *ebpf.Program, name string) error {
+func attachIngressProgram(c *link.Conn, index int, p *ebpf.Program, name string) error {
 	if err := c.Ingress(index); err != nil {
 		return asUnsupported(err)
 	}
@@ -212,9 +212,9 @@ func (s *Steering) readCounters(key uint32) (c Counters, err error) {
 	return c, nil
 }
 
-// lookup returns code that looks up the key at FP-4 in m and leaves a pointer to the value in R0. The code jumps to
+// mapLookupCode returns code that looks up the key at FP-4 in m and leaves a pointer to the value in R0. The code jumps to
 // missing if there is no entry.
-func lookup(m *ebpf.Map, missing string) asm.Instructions {
+func mapLookupCode(m *ebpf.Map, missing string) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMapPtr(asm.R1, m.FD()),
 		asm.Mov.Reg(asm.R2, asm.RFP),
@@ -229,9 +229,9 @@ func addToCounter(off int16, src asm.Register) asm.Instruction {
 	return asm.AddAtomic.Mem(asm.R8, src, asm.DWord, off)
 }
 
-// lookupPair returns code that puts the rule of the frame's pair into R9, a pointer to the pair's counters into R8, the
+// lookupPairCode returns code that puts the rule of the frame's pair into R9, a pointer to the pair's counters into R8, the
 // frame's packet count into R7 and the destination port number at FP-8. It saves the context in R6.
-func (s *Steering) lookupPair() asm.Instructions {
+func (s *Steering) lookupPairCode() asm.Instructions {
 	return concatCode(
 		asm.Instructions{
 			asm.Mov.Reg(asm.R6, asm.R1),
@@ -251,12 +251,12 @@ func (s *Steering) lookupPair() asm.Instructions {
 			asm.Or.Reg(asm.R7, asm.R0),
 			asm.StoreMem(asm.RFP, -4, asm.R7, asm.Word),
 		},
-		lookup(s.rules, "shot"),
+		mapLookupCode(s.rules, "shot"),
 		asm.Instructions{asm.LoadMem(asm.R9, asm.R0, 0, asm.Word)},
-		lookup(s.counts, "shot"),
+		mapLookupCode(s.counts, "shot"),
 		asm.Instructions{
 			asm.Mov.Reg(asm.R8, asm.R0),
-			asm.LoadMem(asm.R7, asm.R6, skbGSOSegs, asm.Word),
+			asm.LoadMem(asm.R7, asm.R6, skbGSOSegsOffset, asm.Word),
 			asm.JNE.Imm(asm.R7, 0, "super"),
 			asm.Mov.Imm(asm.R7, 1),
 			asm.Mov.Reg(asm.R1, asm.R7).WithSymbol("super"), // serves only as a jump target
@@ -270,21 +270,21 @@ func (s *Steering) pairCode(classify asm.Instructions) asm.Instructions {
 	var markMatched asm.Instructions
 	if classify != nil {
 		markMatched = asm.Instructions{
-			asm.LoadMem(asm.R1, asm.RFP, wireMask, asm.Word),
+			asm.LoadMem(asm.R1, asm.RFP, wireMaskOffset, asm.Word),
 			asm.StoreMem(asm.RFP, -22, asm.R1, asm.Byte),
 		}
 	}
 	return concatCode(
-		s.lookupPair(),
+		s.lookupPairCode(),
 		classify,
 		asm.Instructions{
 			addToCounter(offSeen, asm.R7),
-			asm.LoadMem(asm.R1, asm.R6, skbLen, asm.Word),
+			asm.LoadMem(asm.R1, asm.R6, skbLenOffset, asm.Word),
 			addToCounter(offBytes, asm.R1),
 			asm.JEq.Imm(asm.R9, int32(Drop), "drop"),
 			asm.JEq.Imm(asm.R9, int32(Wire), "wire"),
 			asm.JGT.Imm(asm.R9, int32(Wire), "device"),
-			asm.Mov.Imm(asm.R0, actUnspec),
+			asm.Mov.Imm(asm.R0, tcActUnspec),
 			asm.Return(),
 
 			addToCounter(offWired, asm.R7).WithSymbol("device"),
@@ -313,35 +313,35 @@ func (s *Steering) pairCode(classify asm.Instructions) asm.Instructions {
 			asm.Mov.Imm(asm.R2, 0),
 			asm.Mov.Reg(asm.R3, asm.RFP),
 			asm.Add.Imm(asm.R3, -24),
-			asm.Mov.Imm(asm.R4, wireHeaderSize),
+			asm.Mov.Imm(asm.R4, emulatorHeaderSize),
 			asm.Mov.Imm(asm.R5, 0),
 			asm.FnSkbStoreBytes.Call(),
 			asm.JNE.Imm(asm.R0, 0, "drop"),
-			asm.StoreImm(asm.RFP, -4, wirePortNumber, asm.Word),
+			asm.StoreImm(asm.RFP, -4, emulatorPortNumber, asm.Word),
 		},
-		lookup(s.ports, "drop"),
-		redirectOrDrop(asm.FnRedirect),
+		mapLookupCode(s.ports, "drop"),
+		redirectOrDropCode(asm.FnRedirect),
 	)
 }
 
-// outCode returns the instructions of the program that sends a delayed frame to its destination port, unless the rule
+// forwardCode returns the instructions of the program that sends a delayed frame to its destination port, unless the rule
 // for the frame's pair of ports is Drop.
-func (s *Steering) outCode(redirect asm.BuiltinFunc) asm.Instructions {
+func (s *Steering) forwardCode(redirect asm.BuiltinFunc) asm.Instructions {
 	return concatCode(
-		s.lookupPair(),
+		s.lookupPairCode(),
 		asm.Instructions{
 			asm.JEq.Imm(asm.R9, int32(Drop), "drop"),
 			asm.LoadMem(asm.R1, asm.RFP, -8, asm.Word),
 			asm.StoreMem(asm.RFP, -4, asm.R1, asm.Word),
 		},
-		lookup(s.ports, "drop"),
-		redirectOrDrop(redirect),
+		mapLookupCode(s.ports, "drop"),
+		redirectOrDropCode(redirect),
 	)
 }
 
-// redirectOrDrop returns code that redirects the frame to the device whose index R0 points to, or drops it if the index
+// redirectOrDropCode returns code that redirects the frame to the device whose index R0 points to, or drops it if the index
 // is 0. The label "drop" counts the drop in the counters at R8; the label "shot" drops without counting.
-func redirectOrDrop(redirect asm.BuiltinFunc) asm.Instructions {
+func redirectOrDropCode(redirect asm.BuiltinFunc) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMem(asm.R1, asm.R0, 0, asm.Word),
 		asm.JEq.Imm(asm.R1, 0, "drop"),
@@ -349,7 +349,7 @@ func redirectOrDrop(redirect asm.BuiltinFunc) asm.Instructions {
 		redirect.Call(),
 		asm.Return(),
 		addToCounter(offDropped, asm.R7).WithSymbol("drop"),
-		asm.Mov.Imm(asm.R0, actShot).WithSymbol("shot"),
+		asm.Mov.Imm(asm.R0, tcActShot).WithSymbol("shot"),
 		asm.Return(),
 	}
 }
@@ -386,7 +386,7 @@ func Probe() error {
 	}
 	defer c.Close()
 	const loopback = 1
-	return attach(c, loopback, s.pairProg, "bo_pair")
+	return attachIngressProgram(c, loopback, s.portIngressProg, "bo_pair")
 }
 
 // asUnsupported converts an error caused by a missing privilege or kernel feature to an [unsupported.Error] with a

@@ -20,8 +20,8 @@ func TestProbeSucceedsOrReportsUnsupported(t *testing.T) {
 	}
 }
 
-// TestLoadWithoutPrivilegesIsUnsupported loads the programs from a thread that has dropped its capabilities.
-func TestLoadWithoutPrivilegesIsUnsupported(t *testing.T) {
+// TestLoadWithoutPrivilegesReturnsUnsupportedError loads the programs from a thread that has dropped its capabilities.
+func TestLoadWithoutPrivilegesReturnsUnsupportedError(t *testing.T) {
 	needs.Host(t, needs.Root)
 	answer := make(chan error)
 	go func() {
@@ -32,7 +32,7 @@ func TestLoadWithoutPrivilegesIsUnsupported(t *testing.T) {
 			answer <- fmt.Errorf("drop capabilities: %w", err)
 			return
 		}
-		_, err := load()
+		_, err := loadSteering()
 		answer <- asUnsupported(err)
 	}()
 	if err := <-answer; !errors.Is(err, errors.ErrUnsupported) {
@@ -40,8 +40,8 @@ func TestLoadWithoutPrivilegesIsUnsupported(t *testing.T) {
 	}
 }
 
-// TestSteeringProgramVerdictsAndCounters runs both programs on test frames, without attaching them to a device.
-func TestSteeringProgramVerdictsAndCounters(t *testing.T) {
+// TestSteeringProgramsPassOrDropFramesAndCountThem runs both programs on test frames, without attaching them to a device.
+func TestSteeringProgramsPassOrDropFramesAndCountThem(t *testing.T) {
 	needs.Host(t, needs.Root)
 	s, err := Load()
 	if errors.Is(err, errors.ErrUnsupported) {
@@ -65,7 +65,7 @@ func TestSteeringProgramVerdictsAndCounters(t *testing.T) {
 	}
 	broadcast := frame(3, 0)
 	copy(broadcast, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
-	const next, shot = ^uint32(0), uint32(actShot)
+	const next, shot = ^uint32(0), uint32(tcActShot)
 	for _, tt := range []struct {
 		name     string
 		program  *ebpf.Program
@@ -74,12 +74,12 @@ func TestSteeringProgramVerdictsAndCounters(t *testing.T) {
 		src, dst int
 		counted  Counters
 	}{
-		{"a healthy pair goes on to the bridge", s.pairProg, frame(1, 0), next, 1, 0, Counters{Seen: 1, Bytes: 64}},
-		{"a cut pair is dropped", s.pairProg, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
-		{"the wire without a device drops", s.pairProg, frame(0, 2), shot, 0, 2, Counters{Seen: 1, Bytes: 64, Wired: 1, Dropped: 1}},
-		{"a group is dropped", s.pairProg, broadcast, shot, 3, -1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
-		{"what comes back to a cut pair is dropped", s.outProg, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 2}},
-		{"what comes back to a port without a tenant is dropped", s.outProg, frame(5, 6), shot, 5, 6, Counters{Dropped: 1}},
+		{"a healthy pair goes on to the bridge", s.portIngressProg, frame(1, 0), next, 1, 0, Counters{Seen: 1, Bytes: 64}},
+		{"a cut pair is dropped", s.portIngressProg, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
+		{"the wire without a device drops", s.portIngressProg, frame(0, 2), shot, 0, 2, Counters{Seen: 1, Bytes: 64, Wired: 1, Dropped: 1}},
+		{"a group is dropped", s.portIngressProg, broadcast, shot, 3, -1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
+		{"what comes back to a cut pair is dropped", s.forwardProg, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 2}},
+		{"what comes back to a port without a tenant is dropped", s.forwardProg, frame(5, 6), shot, 5, 6, Counters{Dropped: 1}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := tt.program.Run(&ebpf.RunOptions{Data: tt.frame})
