@@ -62,18 +62,18 @@ func TestFlowProgramDropsOnlyPacketsOfBlockedTCPFlows(t *testing.T) {
 		frame []byte
 		want  uint32
 	}{
-		{"the flow", tcpFrame(a, b, 5, ack), shot},
-		{"the flow, with IP options", tcpFrame(a, b, 8, ack), shot},
-		{"its other direction", tcpFrame(b, a, 5, ack), next},
-		{"another port", tcpFrame(other, b, 5, ack), next},
-		{"a new connection in its direction", tcpFrame(a, b, 5, syn), next},
-		{"a new connection where none may begin", tcpFrame(b, a, 5, syn), shot},
-		{"the answer to one", tcpFrame(b, other, 5, syn|ack), shot},
+		{"packet of a blocked flow", tcpFrame(a, b, 5, ack), shot},
+		{"packet of a blocked flow with IP options", tcpFrame(a, b, 8, ack), shot},
+		{"reverse direction of a blocked flow", tcpFrame(b, a, 5, ack), next},
+		{"different source port", tcpFrame(other, b, 5, ack), next},
+		{"SYN does not match a flow with exact ports", tcpFrame(a, b, 5, syn), next},
+		{"SYN matches a flow with wildcard ports", tcpFrame(b, a, 5, syn), shot},
+		{"SYN-ACK matches a flow with wildcard ports", tcpFrame(b, other, 5, syn|ack), shot},
 		{"IPv6", tcpFrame(a6, b6, 0, ack), shot},
-		{"IPv6, its other direction", tcpFrame(b6, a6, 0, ack), next},
+		{"reverse direction of a blocked IPv6 flow", tcpFrame(b6, a6, 0, ack), next},
 		{"UDP", udp, next},
-		{"a later fragment", fragment, next},
-		{"a stump", tcpFrame(a, b, 5, ack)[:40], 0},
+		{"IP fragment after the first", fragment, next},
+		{"truncated frame", tcpFrame(a, b, 5, ack)[:40], 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := f.prog.Run(&ebpf.RunOptions{Data: tt.frame})

@@ -74,12 +74,12 @@ func TestSteeringProgramsPassOrDropFramesAndCountThem(t *testing.T) {
 		src, dst int
 		counted  Counters
 	}{
-		{"a healthy pair goes on to the bridge", s.portIngressProg, frame(1, 0), next, 1, 0, Counters{Seen: 1, Bytes: 64}},
-		{"a cut pair is dropped", s.portIngressProg, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
-		{"the wire without a device drops", s.portIngressProg, frame(0, 2), shot, 0, 2, Counters{Seen: 1, Bytes: 64, Wired: 1, Dropped: 1}},
-		{"a group is dropped", s.portIngressProg, broadcast, shot, 3, -1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
-		{"what comes back to a cut pair is dropped", s.forwardProg, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 2}},
-		{"what comes back to a port without a tenant is dropped", s.forwardProg, frame(5, 6), shot, 5, 6, Counters{Dropped: 1}},
+		{"frame with the Pass rule continues to the bridge", s.portIngressProg, frame(1, 0), next, 1, 0, Counters{Seen: 1, Bytes: 64}},
+		{"frame with the Drop rule is dropped", s.portIngressProg, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
+		{"frame with the Wire rule is dropped if no link emulator is attached", s.portIngressProg, frame(0, 2), shot, 0, 2, Counters{Seen: 1, Bytes: 64, Wired: 1, Dropped: 1}},
+		{"broadcast frame is dropped", s.portIngressProg, broadcast, shot, 3, -1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
+		{"frame from the link emulator is dropped if its rule is Drop", s.forwardProg, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 2}},
+		{"frame from the link emulator is dropped if its port has no device", s.forwardProg, frame(5, 6), shot, 5, 6, Counters{Dropped: 1}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := tt.program.Run(&ebpf.RunOptions{Data: tt.frame})
