@@ -26,7 +26,7 @@ type Frame struct {
 type Socket struct {
 	fd         int
 	buf        []byte
-	oob        []byte
+	controlBuf []byte
 	lostFrames uint64
 }
 
@@ -37,7 +37,7 @@ const (
 
 // Open starts capturing the frames of a device in the network namespace ns.
 func Open(ns *os.File, device string) (*Socket, error) {
-	s := &Socket{fd: -1, buf: make([]byte, maxFrameSize), oob: make([]byte, 128)}
+	s := &Socket{fd: -1, buf: make([]byte, maxFrameSize), controlBuf: make([]byte, 128)}
 	err := netns.Do(ns, func() (err error) {
 		dev, err := net.InterfaceByName(device)
 		if err != nil {
@@ -72,7 +72,7 @@ const maxFramesPerRead = 1 << 16
 // Read calls f for each frame captured since the last call. It does not block.
 func (s *Socket) Read(f func(Frame)) error {
 	for range maxFramesPerRead {
-		n, oobn, _, from, err := unix.Recvmsg(s.fd, s.buf, s.oob, unix.MSG_DONTWAIT|unix.MSG_TRUNC)
+		n, oobn, _, from, err := unix.Recvmsg(s.fd, s.buf, s.controlBuf, unix.MSG_DONTWAIT|unix.MSG_TRUNC)
 		switch {
 		case errors.Is(err, unix.EAGAIN):
 			return nil
@@ -81,7 +81,7 @@ func (s *Socket) Read(f func(Frame)) error {
 		case err != nil:
 			return fmt.Errorf("listen: %w", err)
 		}
-		fr := Frame{At: parseTimestamp(s.oob[:oobn]), Data: s.buf[:min(n, len(s.buf))], Length: n}
+		fr := Frame{At: parseTimestamp(s.controlBuf[:oobn]), Data: s.buf[:min(n, len(s.buf))], Length: n}
 		if ll, ok := from.(*unix.SockaddrLinklayer); ok {
 			fr.Out = ll.Pkttype == unix.PACKET_OUTGOING
 		}

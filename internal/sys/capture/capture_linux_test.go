@@ -54,7 +54,7 @@ func TestSocketCapturesFramesInBothDirections(t *testing.T) {
 	}
 }
 
-func TestFilterDropsProbes(t *testing.T) {
+func TestCaptureFilterOmitsUDPProbePackets(t *testing.T) {
 	ns := netnstest.Loopback(t)
 	s, err := Open(ns, "lo")
 	if err != nil {
