@@ -31,18 +31,18 @@ var stackFD = func() int {
 // recover catches neither panics in other goroutines nor fatal errors, and a supervising parent process would have to
 // relay signals and job control. Instead, this package configures the runtime to end a crash with SIGABRT, and the
 // signal handler re-executes the program. The process keeps its pid and its standard files, and chooses its exit code.
-type successor struct {
+type reexecArgs struct {
 	path      *byte
 	argv, env []*byte
 	exitCode  uintptr
 }
 
-var currentSuccessor atomic.Pointer[successor]
+var currentReexecArgs atomic.Pointer[reexecArgs]
 
 // Handle makes a panic or fatal error in any goroutine re-execute this program with args and env, or exit with code if
 // that fails. A later call replaces these settings. Calls must not be concurrent.
 func Handle(code int, args, env []string) error {
-	s := &successor{path: unsafe.StringData("/proc/self/exe\x00"), exitCode: uintptr(code)}
+	s := &reexecArgs{path: unsafe.StringData("/proc/self/exe\x00"), exitCode: uintptr(code)}
 	var err error
 	if s.argv, err = syscall.SlicePtrFromStrings(append([]string{os.Args[0]}, args...)); err != nil {
 		return err
@@ -50,7 +50,7 @@ func Handle(code int, args, env []string) error {
 	if s.env, err = syscall.SlicePtrFromStrings(env); err != nil {
 		return err
 	}
-	if currentSuccessor.Swap(s) != nil {
+	if currentReexecArgs.Swap(s) != nil {
 		return nil
 	}
 	var action sigaction
@@ -78,7 +78,7 @@ func swapAbortAction(set, old *sigaction) error {
 	return nil
 }
 
-var ignoreAction = sigaction{handler: 1} // SIG_IGN
+var ignoreSignalAction = sigaction{handler: 1} // SIG_IGN
 
 // onAbort is the SIGABRT handler, which re-executes the program. It runs on the signal stack after the Go runtime has
 // stopped, so it may only make raw system calls.
@@ -87,12 +87,12 @@ var ignoreAction = sigaction{handler: 1} // SIG_IGN
 //go:norace
 //go:nocheckptr
 func onAbort() {
-	s := *(**successor)(unsafe.Pointer(&currentSuccessor)) // read the pointer directly, since Load would call the race detector
+	s := *(**reexecArgs)(unsafe.Pointer(&currentReexecArgs)) // read the pointer directly, since Load would call the race detector
 	// After a fatal signal, the runtime passes SIGQUIT among its threads. Ignore SIGQUIT, because a pending one would
 	// kill the re-executed program.
 	_, _, _ = syscall.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGQUIT),
-		uintptr(unsafe.Pointer(&ignoreAction)), 0,
-		unsafe.Sizeof(ignoreAction.mask), 0, 0)
+		uintptr(unsafe.Pointer(&ignoreSignalAction)), 0,
+		unsafe.Sizeof(ignoreSignalAction.mask), 0, 0)
 	_, _, _ = syscall.RawSyscall(unix.SYS_EXECVE, uintptr(unsafe.Pointer(s.path)), uintptr(unsafe.Pointer(&s.argv[0])),
 		uintptr(unsafe.Pointer(&s.env[0])))
 	_, _, _ = syscall.RawSyscall(unix.SYS_EXIT_GROUP, s.exitCode, 0, 0)
