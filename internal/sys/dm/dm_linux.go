@@ -33,20 +33,20 @@ func (d Device) Path() string { return fmt.Sprintf("/dev/dm-%d", d.Minor) }
 
 // Commands, flags and sizes of include/uapi/linux/dm-ioctl.h.
 const (
-	cmdList     = 2
-	cmdCreate   = 3
-	cmdRemove   = 4
-	cmdSuspend  = 6
-	cmdLoad     = 9
-	cmdStatus   = 12
-	cmdVersions = 13
-	cmdVersion  = 17 // gets the version of one target; requires Linux 5.4
+	cmdListDevices        = 2
+	cmdCreate             = 3
+	cmdRemove             = 4
+	cmdSuspend            = 6
+	cmdLoadTable          = 9
+	cmdTableStatus        = 12
+	cmdListTargetVersions = 13
+	cmdGetTargetVersion   = 17 // gets the version of one target; requires Linux 5.4
 
-	flagSuspend     = 1 << 1
-	flagStatusTable = 1 << 4
-	flagBufferFull  = 1 << 8 // set by the kernel if the reply did not fit in the buffer
-	flagSkipLockFS  = 1 << 10
-	flagDeferred    = 1 << 17
+	flagSuspend        = 1 << 1
+	flagStatusTable    = 1 << 4
+	flagBufferFull     = 1 << 8 // set by the kernel if the reply did not fit in the buffer
+	flagSkipLockFS     = 1 << 10
+	flagDeferredRemove = 1 << 17
 
 	headerSize       = 312
 	bufferSize       = 16 << 10
@@ -113,7 +113,7 @@ func (d Device) Load(t Table) error {
 	nativeEndian.PutUint32(spec[20:], uint32(len(spec)))
 	copy(spec[24:40], t.Target)
 	copy(spec[specSize:], t.Args)
-	if _, _, err := ioctl(cmdLoad, d.Name, 0, spec); err != nil {
+	if _, _, err := ioctl(cmdLoadTable, d.Name, 0, spec); err != nil {
 		return fmt.Errorf("load table %q of dm device %s: %w", t.Target+" "+t.Args, d.Name, err)
 	}
 	// Suspend without freezing the file system on top, which would flush all of its data first.
@@ -128,7 +128,7 @@ func (d Device) Load(t Table) error {
 
 // Table reads the active table.
 func (d Device) Table() (Table, error) {
-	_, b, err := ioctl(cmdStatus, d.Name, flagStatusTable, nil)
+	_, b, err := ioctl(cmdTableStatus, d.Name, flagStatusTable, nil)
 	if err != nil {
 		return Table{}, fmt.Errorf("read table of dm device %s: %w", d.Name, err)
 	}
@@ -145,7 +145,7 @@ func (d Device) Table() (Table, error) {
 // Remove removes the device once its last user has closed it. The error matches [os.ErrNotExist] if the device does not
 // exist.
 func (d Device) Remove() error {
-	_, _, err := ioctl(cmdRemove, d.Name, flagDeferred, nil)
+	_, _, err := ioctl(cmdRemove, d.Name, flagDeferredRemove, nil)
 	if errors.Is(err, unix.ENXIO) || errors.Is(err, unix.ENODEV) {
 		err = os.ErrNotExist
 	}
@@ -157,7 +157,7 @@ func (d Device) Remove() error {
 
 // List returns the names of all devices. The list is empty if the device mapper is unavailable.
 func List() ([]string, error) {
-	_, b, err := ioctl(cmdList, "", 0, nil)
+	_, b, err := ioctl(cmdListDevices, "", 0, nil)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) || errors.Is(err, fs.ErrPermission) {
 		return nil, nil
 	}
@@ -197,9 +197,9 @@ func cString(b []byte) string {
 // error names it and matches [errors.ErrUnsupported].
 func Probe(targets ...string) error {
 	for _, t := range targets {
-		_, _, _ = ioctl(cmdVersion, t, 0, nil) // loads the target's module; the list below shows whether that worked
+		_, _, _ = ioctl(cmdGetTargetVersion, t, 0, nil) // loads the target's module; the list below shows whether that worked
 	}
-	_, b, err := ioctl(cmdVersions, "", 0, nil)
+	_, b, err := ioctl(cmdListTargetVersions, "", 0, nil)
 	if err != nil {
 		return &unsupported.Error{
 			What: "device mapper", Why: err.Error(),

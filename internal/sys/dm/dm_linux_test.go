@@ -16,7 +16,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-var hasDM = needs.Need{Name: "dm", Probe: func() error { return Probe("linear", "delay", "flakey") }}
+var deviceMapperNeed = needs.Need{Name: "dm", Probe: func() error { return Probe("linear", "delay", "flakey") }}
 
 var deviceCounter atomic.Int64
 
@@ -25,7 +25,7 @@ const testSectors = 8 << 20 / 512
 // newTestDevice creates a linear device on top of a file-backed loop device. It also returns the loop device's path.
 func newTestDevice(t *testing.T) (Device, string) {
 	t.Helper()
-	needs.Host(t, needs.Root, hasDM)
+	needs.Host(t, needs.Root, deviceMapperNeed)
 	file := filepath.Join(t.TempDir(), "bo-image")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func timeDirectIO(t *testing.T, d Device, write bool) (time.Duration, error) {
 	return time.Since(began), err
 }
 
-func TestLoadAppliesDelayAndFlakeyTables(t *testing.T) {
+func TestLoadedTablesDelayOrFailDeviceIO(t *testing.T) {
 	d, loop := newTestDevice(t)
 	const delay = 200 * time.Millisecond
 	for _, step := range []struct {
@@ -104,7 +104,7 @@ func TestLoadAppliesDelayAndFlakeyTables(t *testing.T) {
 	}
 }
 
-func TestLoadRejectsInvalidTables(t *testing.T) {
+func TestLoadRejectsInvalidDeviceMapperTables(t *testing.T) {
 	d, loop := newTestDevice(t)
 	for _, bad := range []Table{{testSectors, "nonsense", ""}, {testSectors, "delay", loop}, {0, "linear", loop + " 0"}, {testSectors, "linear", "/dev/none 0"}} {
 		if err := d.Load(bad); err == nil {
@@ -120,7 +120,7 @@ func TestLoadRejectsInvalidTables(t *testing.T) {
 }
 
 // A device that is removed while it is in use disappears when its last user closes it.
-func TestRemovalWaitsForTheLastUser(t *testing.T) {
+func TestRemovedDeviceExistsUntilLastUserClosesIt(t *testing.T) {
 	d, _ := newTestDevice(t)
 	fd, err := unix.Open(d.Path(), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
