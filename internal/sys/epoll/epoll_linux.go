@@ -14,12 +14,12 @@ import (
 // A Poller reports sockets that became readable. It is edge-triggered, and only one goroutine may use it. The events
 // that a method returns are valid until the next call.
 type Poller struct {
-	fd, timerFD int
-	file        *os.File // wraps fd, so that Park can wait in the Go runtime's poller
-	raw         syscall.RawConn
-	noPwait2    bool // true if the kernel lacks epoll_pwait2, which was added in Linux 5.11
-	eventBuf    [256]unix.EpollEvent
-	events      []Event
+	fd, timerFD      int
+	file             *os.File // wraps fd, so that Park can wait in the Go runtime's poller
+	rawConn          syscall.RawConn
+	lacksEpollPwait2 bool // true if the kernel lacks epoll_pwait2, which was added in Linux 5.11
+	eventBuf         [256]unix.EpollEvent
+	events           []Event
 }
 
 // An Event reports that a socket is readable.
@@ -39,7 +39,7 @@ func New() (*Poller, error) {
 	err1 := unix.SetNonblock(fd, true)
 	p.file = os.NewFile(uintptr(fd), "epoll")
 	var err2, err3 error
-	p.raw, err2 = p.file.SyscallConn()
+	p.rawConn, err2 = p.file.SyscallConn()
 	p.timerFD, err3 = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err := errors.Join(err1, err2, err3, p.Add(p.timerFD, 0)); err != nil {
 		p.Close()
@@ -47,7 +47,7 @@ func New() (*Poller, error) {
 	}
 	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(fd), uintptr(unsafe.Pointer(&p.eventBuf)), 1,
 		uintptr(unsafe.Pointer(&kernelTimespec{})), 0, 0)
-	p.noPwait2 = errno != 0 && errno != unix.EINTR
+	p.lacksEpollPwait2 = errno != 0 && errno != unix.EINTR
 	return p, nil
 }
 
@@ -73,11 +73,11 @@ func (p *Poller) Remove(fd int) {
 // Poll returns the pending events without waiting.
 func (p *Poller) Poll() []Event {
 	p.events = p.events[:0]
-	p.poll()
+	p.collectPendingEvents()
 	return p.events
 }
 
-func (p *Poller) poll() {
+func (p *Poller) collectPendingEvents() {
 	n, _, _ := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd), uintptr(unsafe.Pointer(&p.eventBuf)),
 		uintptr(len(p.eventBuf)), 0, 0, 0)
 	p.appendEvents(int(n))
@@ -90,14 +90,14 @@ func (p *Poller) appendEvents(n int) {
 		}
 	}
 	if n == len(p.eventBuf) {
-		p.poll()
+		p.collectPendingEvents()
 	}
 }
 
 // Wait waits for events for at most d. It does not yield to the Go scheduler: with GOMAXPROCS=1, no other goroutine
 // runs meanwhile.
 func (p *Poller) Wait(d time.Duration) ([]Event, error) {
-	if p.noPwait2 {
+	if p.lacksEpollPwait2 {
 		return p.Park(d)
 	}
 	d = max(d, 0)
@@ -118,12 +118,12 @@ func (p *Poller) Park(d time.Duration) ([]Event, error) {
 	p.events = p.events[:0]
 	var errno syscall.Errno
 	parked := false
-	err := p.raw.Read(func(uintptr) bool {
+	err := p.rawConn.Read(func(uintptr) bool {
 		if parked {
 			return true
 		}
 		// The runtime's poller reports only new events. If some are already pending, make the timer fire at once.
-		p.poll()
+		p.collectPendingEvents()
 		if len(p.events) > 0 {
 			d = 0
 		}
@@ -139,7 +139,7 @@ func (p *Poller) Park(d time.Duration) ([]Event, error) {
 	if err != nil {
 		return nil, fmt.Errorf("wait for sockets: %w", err)
 	}
-	p.poll()
+	p.collectPendingEvents()
 	return p.events, nil
 }
 
