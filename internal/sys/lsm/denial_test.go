@@ -2,7 +2,7 @@ package lsm
 
 import "testing"
 
-func TestParseDenial(t *testing.T) {
+func TestParseDenialReadsAppArmorAndSELinuxRecords(t *testing.T) {
 	const (
 		apparmor = `audit(1.2:3): apparmor="DENIED" operation="open" class="file" profile="/usr/sbin/mysqld" `
 		selinux  = `audit(1.2:3): avc:  denied  { read write } for  pid=7 comm="mysqld" name="a.cnf" dev="dm-0" ino=5 ` +
