@@ -20,8 +20,8 @@ func TestParseDenialReadsAppArmorAndSELinuxRecords(t *testing.T) {
 			"a path with a space", apparmor + `name=2F612062 pid=7 comm="cafe"`,
 			Denial{AppArmor, "/usr/sbin/mysqld", 7, "cafe", "open", "/a b"},
 		},
-		{"complain mode", `audit(1.2:3): apparmor="ALLOWED" operation="open" profile="p" name="/a" pid=7`, Denial{}},
-		{"a profile is loaded", `audit(1.2:3): apparmor="STATUS" operation="profile_load" name="p" pid=7`, Denial{}},
+		{"AppArmor in complain mode", `audit(1.2:3): apparmor="ALLOWED" operation="open" profile="p" name="/a" pid=7`, Denial{}},
+		{"AppArmor status record", `audit(1.2:3): apparmor="STATUS" operation="profile_load" name="p" pid=7`, Denial{}},
 		{
 			"SELinux", selinux + "permissive=0",
 			Denial{SELinux, "system_u:system_r:mysqld_t:s0", 7, "mysqld", "read write", "a.cnf"},
