@@ -16,7 +16,7 @@ func (c *Conn) RemoveAddress(index int, p netip.Prefix) error {
 	if err := c.handle.AddrDel(nil, a); err != nil {
 		return fmt.Errorf("remove address %s: %w", p, err)
 	}
-	_ = c.handle.RouteDel(localRoute(index, p.Addr())) // the kernel has already removed the route if it had created it
+	_ = c.handle.RouteDel(newLocalRoute(index, p.Addr())) // the kernel has already removed the route if it had created it
 	return nil
 }
 
@@ -27,7 +27,7 @@ func (c *Conn) HiddenRoute(index int, from, to netip.Addr, congestion string) er
 		LinkIndex: index, Dst: netlink.NewIPNet(to.AsSlice()), Src: from.AsSlice(), Scope: netlink.SCOPE_LINK,
 		Congctl: congestion,
 	}
-	for _, r := range []*netlink.Route{localRoute(index, from), out} {
+	for _, r := range []*netlink.Route{newLocalRoute(index, from), out} {
 		if err := c.handle.RouteReplace(r); err != nil {
 			return fmt.Errorf("add route from %s to %s: %w", from, to, err)
 		}
@@ -35,7 +35,7 @@ func (c *Conn) HiddenRoute(index int, from, to netip.Addr, congestion string) er
 	return nil
 }
 
-func localRoute(index int, a netip.Addr) *netlink.Route {
+func newLocalRoute(index int, a netip.Addr) *netlink.Route {
 	return &netlink.Route{
 		LinkIndex: index, Dst: netlink.NewIPNet(a.AsSlice()), Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL,
 		Scope: netlink.SCOPE_HOST,

@@ -28,7 +28,7 @@ func (c *Conn) RemoveEgress(index int) error {
 }
 
 func egressAttrs(index int) netlink.FilterAttrs {
-	a := ingressAttrs(index, firstPriority)
+	a := ingressAttrs(index, firstFilterPriority)
 	a.Parent = netlink.HANDLE_MIN_EGRESS
 	return a
 }

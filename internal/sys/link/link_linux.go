@@ -271,20 +271,20 @@ func (c *Conn) Ingress(index int) error {
 
 // The tc priorities and the handle of a device's programs. A program with a lower priority number sees a frame first.
 const (
-	firstPriority   = 1
-	defaultPriority = 2
-	programsHandle  = 1
+	firstFilterPriority   = 1
+	defaultFilterPriority = 2
+	filterHandle          = 1
 )
 
 // Program attaches a loaded eBPF program of type sched_cls to a device's ingress, where it runs on every received frame
 // until the device is destroyed. The device must have the hook that [Conn.Ingress] adds.
 func (c *Conn) Program(index, fd int, name string) error {
-	return c.attachIngressProgram(index, fd, name, defaultPriority)
+	return c.attachIngressProgram(index, fd, name, defaultFilterPriority)
 }
 
 // ReplaceProgram atomically replaces the program that [Conn.Program] attached.
 func (c *Conn) ReplaceProgram(index, fd int, name string) error {
-	f := &netlink.BpfFilter{FilterAttrs: ingressAttrs(index, defaultPriority), Fd: fd, Name: name, DirectAction: true}
+	f := &netlink.BpfFilter{FilterAttrs: ingressAttrs(index, defaultFilterPriority), Fd: fd, Name: name, DirectAction: true}
 	if err := c.handle.FilterReplace(f); err != nil {
 		return fmt.Errorf("replace %s at ingress of link %d: %w", name, index, err)
 	}
@@ -294,12 +294,12 @@ func (c *Conn) ReplaceProgram(index, fd int, name string) error {
 // FirstProgram attaches a second ingress program, which runs before that of [Conn.Program] until [Conn.RemoveFirst] is
 // called. The program must return TC_ACT_UNSPEC to pass a frame on.
 func (c *Conn) FirstProgram(index, fd int, name string) error {
-	return c.attachIngressProgram(index, fd, name, firstPriority)
+	return c.attachIngressProgram(index, fd, name, firstFilterPriority)
 }
 
 // RemoveFirst detaches the program that [Conn.FirstProgram] attached, if any.
 func (c *Conn) RemoveFirst(index int) error {
-	err := c.handle.FilterDel(&netlink.BpfFilter{FilterAttrs: ingressAttrs(index, firstPriority)})
+	err := c.handle.FilterDel(&netlink.BpfFilter{FilterAttrs: ingressAttrs(index, firstFilterPriority)})
 	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ENODEV) && !errors.Is(err, unix.EINVAL) {
 		return fmt.Errorf("detach the first program from ingress of link %d: %w", index, err)
 	}
@@ -319,7 +319,7 @@ func (c *Conn) attachIngressProgram(index, fd int, name string, priority uint16)
 
 func ingressAttrs(index int, priority uint16) netlink.FilterAttrs {
 	return netlink.FilterAttrs{
-		LinkIndex: index, Parent: netlink.HANDLE_MIN_INGRESS, Handle: programsHandle, Protocol: unix.ETH_P_ALL,
+		LinkIndex: index, Parent: netlink.HANDLE_MIN_INGRESS, Handle: filterHandle, Protocol: unix.ETH_P_ALL,
 		Priority: priority,
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-func TestNamespacesOnABridgeConnectWithoutDelay(t *testing.T) {
+func TestFirstTCPConnectionAcrossNewBridgeLosesNoSYN(t *testing.T) {
 	needs.Host(t, needs.Root)
 	newNamespace := func() (*os.File, *Conn) {
 		ns, err := netns.New()
@@ -69,7 +69,7 @@ func TestNamespacesOnABridgeConnectWithoutDelay(t *testing.T) {
 	must(sw.Delete(11)) // deleting a missing device is not an error
 }
 
-func TestTapIsVisibleOnlyInItsNamespace(t *testing.T) {
+func TestTAPDeviceIsVisibleOnlyInItsNamespace(t *testing.T) {
 	needs.Host(t, needs.Root)
 	if err := ProbeTap(); err != nil {
 		needs.Host(t, needs.Need{Name: "tun", Probe: func() error { return err }})
