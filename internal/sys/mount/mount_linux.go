@@ -76,14 +76,14 @@ func Proc(at string) error {
 	return nil
 }
 
-// A device describes a character device node that programs expect in /dev.
-type device struct {
+// A deviceNode describes a character device node that programs expect in /dev.
+type deviceNode struct {
 	name         string
 	major, minor uint32
 	mode         uint32
 }
 
-var knownDevices = []device{
+var knownDevices = []deviceNode{
 	{"null", 1, 3, 0o666},
 	{"zero", 1, 5, 0o666},
 	{"full", 1, 7, 0o666},
@@ -98,7 +98,7 @@ var knownDevices = []device{
 // matches [os.ErrNotExist] if /dev lacks one.
 func Devices(dir string, names ...string) error {
 	for _, name := range names {
-		i := slices.IndexFunc(knownDevices, func(d device) bool { return d.name == name })
+		i := slices.IndexFunc(knownDevices, func(d deviceNode) bool { return d.name == name })
 		if i < 0 {
 			return fmt.Errorf("make device %s: not known", name)
 		}
