@@ -32,7 +32,7 @@ const (
 
 const (
 	maxDelayedReplies = 10_000 // maximum number of replies being delayed at once; further ones are dropped
-	maxNames          = 64     // maximum number of distinct names in [Counts.Names]
+	maxCountedNames   = 64     // maximum number of distinct names in [Counts.Names]
 )
 
 // A Match identifies a [Rule] by its kind and by the names to which it applies. It is the key of the per-rule counters
@@ -60,7 +60,7 @@ type Rule struct {
 
 // Counts holds the cumulative query counts of a server, excluding queries from probes.
 type Counts struct {
-	// Names holds the number of queries for each name, for at most maxNames names.
+	// Names holds the number of queries for each name, for at most maxCountedNames names.
 	Names map[string]int
 	// Matched holds the number of queries that matched each rule.
 	Matched  map[Match]int
@@ -91,7 +91,7 @@ func Serve(conn net.PacketConn, zone Zone, runSeed uint64, node string) (*Server
 	}
 	started := make(chan error, 2)
 	s.dns.PacketConn = conn
-	s.dns.Handler = dns.HandlerFunc(s.handle)
+	s.dns.Handler = dns.HandlerFunc(s.handleQuery)
 	s.dns.NotifyStartedFunc = func() { started <- nil }
 	go func() { started <- s.dns.ActivateAndServe() }()
 	if err := <-started; err != nil {
@@ -135,7 +135,7 @@ func (s *Server) Counts() Counts {
 	return Counts{maps.Clone(s.counts.Names), maps.Clone(s.counts.Matched), maps.Clone(s.counts.Affected)}
 }
 
-func (s *Server) handle(w dns.ResponseWriter, query *dns.Msg) {
+func (s *Server) handleQuery(w dns.ResponseWriter, query *dns.Msg) {
 	if len(query.Question) != 1 {
 		return
 	}
@@ -217,7 +217,7 @@ func (s *Server) buildReply(query *dns.Msg, probe bool) (reply *dns.Msg, delay t
 }
 
 func (c Counts) add(name string, affected map[Match]bool) {
-	if c.Names[name] > 0 || len(c.Names) < maxNames {
+	if c.Names[name] > 0 || len(c.Names) < maxCountedNames {
 		c.Names[name]++
 	}
 	for m, wasAffected := range affected {

@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-func TestServerRepliesAccordingToZoneAndRules(t *testing.T) {
+func TestDNSServerAnswersFromZoneAndAppliesFaultRules(t *testing.T) {
 	host := func(addr string, names ...string) Host { return Host{netip.MustParseAddr(addr), names} }
 	zone := Zone{host("10.0.0.1", "n1", "DB"), host("10.0.0.2", "n2", "DB"), host("fd00::1", "ip6-n1")}
 	old := Zone{host("10.0.0.9", "n1"), host("10.0.0.2", "n2")}

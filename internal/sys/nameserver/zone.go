@@ -11,8 +11,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// ttl is the lifetime of all records, in seconds. A longer one would hide short faults from caching resolvers.
-const ttl = 1
+// recordTTLSeconds is the lifetime of all records, in seconds. A longer one would hide short faults from caching resolvers.
+const recordTTLSeconds = 1
 
 // A Host is a line of a hosts(5) file. Reverse lookups return its first name.
 type Host struct {
@@ -54,7 +54,7 @@ func (z Zone) Names() []string {
 // query gets NXDOMAIN.
 func (z Zone) answer(q dns.Question) (records []dns.RR, code int) {
 	code = dns.RcodeNameError
-	header := dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: dns.ClassINET, Ttl: ttl}
+	header := dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: dns.ClassINET, Ttl: recordTTLSeconds}
 	for _, addr := range z.Lookup(Canonical(q.Name)) {
 		code = dns.RcodeSuccess
 		switch {
