@@ -21,19 +21,19 @@ func TestDNSServerAnswersFromZoneAndAppliesFaultRules(t *testing.T) {
 		want        string
 		affected    int
 	}{
-		{"any case", "N1.", dns.TypeA, Rule{}, "NOERROR 10.0.0.1", 0},
-		{"all replicas", "db.", dns.TypeA, Rule{}, "NOERROR 10.0.0.1 10.0.0.2", 0},
-		{"a name exists without AAAA", "n1.", dns.TypeAAAA, Rule{}, "NOERROR", 0},
+		{"names are case-insensitive", "N1.", dns.TypeA, Rule{}, "NOERROR 10.0.0.1", 0},
+		{"shared name returns the addresses of all replicas", "db.", dns.TypeA, Rule{}, "NOERROR 10.0.0.1 10.0.0.2", 0},
+		{"known name without an AAAA record", "n1.", dns.TypeAAAA, Rule{}, "NOERROR", 0},
 		{"IPv6", "ip6-n1.", dns.TypeAAAA, Rule{}, "NOERROR fd00::1", 0},
-		{"reverse", "2.0.0.10.in-addr.arpa.", dns.TypePTR, Rule{}, "NOERROR n2.", 0},
-		{"unknown", "other.test.", dns.TypeA, Rule{}, "NXDOMAIN", 0},
+		{"reverse lookup", "2.0.0.10.in-addr.arpa.", dns.TypePTR, Rule{}, "NOERROR n2.", 0},
+		{"unknown name", "other.test.", dns.TypeA, Rule{}, "NXDOMAIN", 0},
 		{"delay", "n1.", dns.TypeA, Rule{Delay: time.Second}, "NOERROR 10.0.0.1", 1},
 		{"servfail", "n1.", dns.TypeA, Rule{Error: ServFail, Share: 1}, "SERVFAIL", 1},
 		{"timeout", "n1.", dns.TypeA, Rule{Error: Timeout, Share: 1}, "", 1},
-		{"unknown anyway", "other.test.", dns.TypeA, Rule{Error: NXDomain, Share: 1}, "NXDOMAIN", 0},
-		{"another name", "n2.", dns.TypeA, Rule{Match: Match{Pattern: "*1"}, Frozen: Zone{}}, "NOERROR 10.0.0.2", 0},
-		{"stale", "n1.", dns.TypeA, Rule{Frozen: old}, "NOERROR 10.0.0.9", 1},
-		{"stale but unchanged", "n2.", dns.TypeA, Rule{Frozen: old}, "NOERROR 10.0.0.2", 0},
+		{"NXDOMAIN rule does not change the reply for an unknown name", "other.test.", dns.TypeA, Rule{Error: NXDomain, Share: 1}, "NXDOMAIN", 0},
+		{"rule whose pattern does not match", "n2.", dns.TypeA, Rule{Match: Match{Pattern: "*1"}, Frozen: Zone{}}, "NOERROR 10.0.0.2", 0},
+		{"frozen zone returns the old address", "n1.", dns.TypeA, Rule{Frozen: old}, "NOERROR 10.0.0.9", 1},
+		{"frozen zone has the same address as the current zone", "n2.", dns.TypeA, Rule{Frozen: old}, "NOERROR 10.0.0.2", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			conn, err := net.ListenPacket("udp4", "127.0.0.1:0")
