@@ -46,8 +46,8 @@ func BenchmarkIdle(b *testing.B) {
 	}
 }
 
-// BenchmarkIdleByTurns is like BenchmarkIdle, but moves to the next file system after every append, as runs do
-// (faults.DiskCost).
+// BenchmarkIdleByTurns is like BenchmarkIdle, but moves to the next file system after every append, as brownout does
+// when it measures the overhead for a run (faults.DiskCost).
 //
 // With consecutive appends, a program that is alone on its host stays on the CPU that takes the disk's interrupts, and
 // so do the threads that it wakes. With slowfs, one of those threads is woken on another CPU, which takes 50 µs on a
@@ -77,6 +77,8 @@ func BenchmarkIdleByTurns(b *testing.B) {
 	reportIdle(b, all)
 }
 
+// reportOverheadMetrics reports the median latencies and their ratios. all holds the sorted latencies of the native
+// file system, of slowfs, and of slowfs with passthrough.
 func reportIdle(b *testing.B, all [][]time.Duration) {
 	b.ReportMetric(0, "ns/op")
 	for i, what := range []string{"native", "slowfs", "passthrough"} {

@@ -22,8 +22,9 @@ type syscallID struct {
 	completed string // the thread's counts of completed reads and writes, as text from /proc
 }
 
-// newCall returns the Call for a read or write request, and sets Part if the request continues the thread's previous
-// system call. That lookup is made only if a rule or a watcher needs it.
+// newCall returns the Call for a read or write request. It sets [Call.Part] if the request continues the calling
+// thread's previous system call. That takes a read of /proc, so it is done only if a fault rule or a [Watcher] needs
+// it.
 func (h *file) newCall(ctx context.Context, op Op, bytes int) Call {
 	s := h.n.s
 	c := Call{Op: op, Name: string(op), File: s.pathOf(h.n), Bytes: bytes, Own: h.nodeOwned, exempt: h.exempt}
@@ -52,8 +53,9 @@ func (h *file) newCall(ctx context.Context, op Op, bytes int) Call {
 	return c
 }
 
-// endCall notes that a thread's next request belongs to another call. The kernel does not count an msync as a write,
-// but ends it with an fsync request. Its writes may have used any handle of the file.
+// endCall records that the calling thread's system call has ended, so that its next request counts as a new call. This
+// is needed for msync, which the kernel does not count as a write but ends with an fsync request. The writes of an
+// msync may have used any handle of the file.
 func (n *node) endCall(ctx context.Context) {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok {
@@ -78,8 +80,8 @@ func mayBeInReadOrWrite(tid int) bool {
 }
 
 // readProcSyscall returns the contents of /proc/TID/syscall, which names the system call of a sleeping thread. A thread
-// that has sent a request goes to sleep some microseconds later, or once it has had a CPU. So while the thread is
-// running, readProcSyscall calls pause and retries until the timeout.
+// that has sent a FUSE request goes to sleep some microseconds later, or later still if it has to wait for a CPU. While
+// the thread is running, readProcSyscall therefore calls pause and retries until the timeout.
 func readProcSyscall(tid int, timeout time.Duration, pause func()) string {
 	for begun := time.Now(); ; pause() {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", tid))

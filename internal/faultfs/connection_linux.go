@@ -17,11 +17,11 @@ import (
 	"brownout/internal/sys/sysmon"
 )
 
-// A connection reads and answers the kernel's FUSE requests. It replaces go-fuse's server loop, in which a goroutine
-// that blocks in a system call makes Go's scheduler wake threads on other CPUs. An idle virtual CPU takes 50 µs or more
-// to wake: an append with fdatasync takes 1.5 times as long as on the backing files with go-fuse's loop, and 1.3 times
-// with this one. While requests arrive one at a time, a single goroutine therefore reads them without notifying the
-// scheduler.
+// A connection reads and answers the kernel's FUSE requests, in goroutines called listeners. It replaces go-fuse's
+// server loop, in which a goroutine that blocks in a system call makes Go's scheduler wake threads on other CPUs. An
+// idle virtual CPU takes 50 µs or more to wake: an append with fdatasync takes 1.5 times as long as on the backing
+// files with go-fuse's loop, and 1.3 times with this loop. While requests arrive one at a time, a single goroutine
+// therefore reads them without notifying the scheduler.
 type connection struct {
 	fd            int // non-blocking descriptor of /dev/fuse
 	protocol      *fuse.ProtocolServer
@@ -32,16 +32,16 @@ type connection struct {
 	markEnded     func()        // closes the ended channel; may be called repeatedly
 	goroutines    sync.WaitGroup
 
-	// serial makes the connection keep one listener, and start another only when a request has to wait. A second
-	// listener would be woken for the request after each close(2), because the kernel sends the release request in the
-	// background.
+	// preferSingleListener makes the connection keep one listener, and start another only when a request has to wait. A
+	// second listener would be woken for the request after each close(2), because the kernel sends the release request
+	// in the background.
 	serial bool
 
 	yieldAfter atomic.Int64 // nanoseconds that a listener may run before it yields to other goroutines
 	mu         sync.Mutex   // guards the fields below; see updateAndTuneSysmon
 	listeners  int
 	hasRules   bool   // the server has active rules
-	wakeSysmon func() // ends the sysmon.Doze in progress; nil if there is none
+	wakeSysmon func() // wakes the runtime's monitor thread (sysmon); nil unless it is dozing
 }
 
 const (
@@ -51,13 +51,13 @@ const (
 	// yieldInterval is how long a listener runs before it yields to other goroutines. After 10 ms the runtime would
 	// take the listener's P in every system call, and poll for such calls every 20 µs.
 	yieldInterval = 4 * time.Millisecond
-	// maxIdleListeners is the most listeners that keep waiting for requests.
+	// maxIdleListeners is the maximum number of goroutines that wait for FUSE requests at the same time.
 	maxIdleListeners = 6
 	// minProcs is the minimum GOMAXPROCS. Each listener keeps a P during its system calls, and the node's init needs
 	// one more, in addition to the P that [sysmon.Relax] adds. More Ps would make garbage collections slower.
 	minProcs = maxIdleListeners + 1
-	// stuckCheckInterval bounds how long a request that blocks unexpectedly can keep a serial connection from serving
-	// other requests.
+	// stuckCheckInterval bounds how long a request that blocks unexpectedly can keep a connection with a single
+	// listener from serving other requests.
 	stuckCheckInterval = 50 * time.Millisecond
 )
 
@@ -81,7 +81,8 @@ func (c *connection) updateAndTuneSysmon(change func()) {
 	}
 }
 
-// connect takes over a FUSE connection whose first request s has already answered. tree and opt must be those of s.
+// newConnection takes over a FUSE connection whose first request the server s has already answered. tree and opt must
+// be the values with which s was created.
 func connect(fd int, s *fuse.Server, tree fuse.RawFileSystem, opt *fuse.MountOptions) (*connection, error) {
 	c := &connection{fd: fd, protocol: fuse.NewProtocolServer(tree, opt), log: opt.Logger, ended: make(chan struct{})}
 	c.markEnded = sync.OnceFunc(func() { close(c.ended) })
@@ -110,7 +111,8 @@ func (c *connection) serve() {
 	c.goroutines.Wait()
 }
 
-// ensureIdleListener starts a listener if all are busy. A request handler calls it before it waits.
+// ensureIdleListener starts another listener if all existing listeners are busy. A request handler calls it before it
+// blocks, so that other requests are still served.
 func (c *connection) ensureIdleListener() {
 	if c.idleListeners.Load() == 0 {
 		c.startListener()
@@ -158,10 +160,10 @@ func (c *connection) startListener() {
 	})
 }
 
-// A buffer holds a request followed by its reply. At most one of the two is large.
+// A requestBuffer holds a FUSE request followed by its reply. At most one of the two is large.
 type buffer [maxWrite + 8192]byte
 
-// buffers is shared by all mounts, so that the remount after a power loss reuses them.
+// requestBufferPool is shared by all mounts, so that the remount after a power loss reuses the buffers.
 var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
 // A listener is a goroutine that reads and handles FUSE requests.

@@ -13,17 +13,18 @@ import (
 
 // A dirtyFile is the journal's record of a file with bytes that are not durable.
 //
-// mu guards the fields below it, and is held from saving the old bytes until the change is made. So undoing gens,
-// newest first, always restores the durable contents. The journal may release a record before a caller gets its lock: a
-// caller that finds it closed looks the file up again.
+// mu guards the fields below it, and is held from saving the old bytes until the change is made. Undoing the
+// generations, newest first, therefore always restores the durable contents. The journal may release a record before a
+// caller gets its lock: a caller that finds the record closed looks the file up again.
 type dirtyFile struct {
-	nodeOwned bool // the file belongs to the node's programs, not to a probe
+	nodeOwned bool // the file belongs to the store under test, not to a probe that verifies a fault
 
 	mu     sync.Mutex
 	fd     int // the backing file, open for reading and writing
 	closed bool
-	gens   []*generation
-	last   *lastWrite // the write that a power loss can tear; nil if the last write is durable
+	// generations holds the file's unsynced changes, oldest first.
+	gens []*generation
+	last *lastWrite // the last write, which a power loss can tear; nil if it is durable
 }
 
 // A generation is a series of changes to a file that become durable together. It ends when an fsync begins, or after
@@ -43,7 +44,7 @@ type beforeImage struct {
 	data     []byte // nil for a hole
 }
 
-// restore writes the image back.
+// restore writes the saved bytes back to the file fd, or recreates the hole.
 func (m beforeImage) restore(fd int) error {
 	if m.data != nil {
 		return writeFull(fd, m.data, m.off)
@@ -54,12 +55,12 @@ func (m beforeImage) restore(fd int) error {
 	return writeFull(fd, make([]byte, m.end-m.off), m.off)
 }
 
-// maxDenseImageSize is the size of the largest range that is read without looking for holes. A store may truncate a
-// large preallocated log at each start.
+// maxDenseImageSize is the size in bytes of the largest file range that readImage copies without looking for holes.
+// Larger ranges are worth the search, because a store may truncate a large preallocated log at each start.
 const maxDenseImageSize = 1 << 20
 
-// readImage returns an image of the range from off to end. For a large range it may return only the first hole or the
-// first run of data.
+// readImage returns the current contents of the file from off to end, as a beforeImage. For a large range it may return
+// only the first hole or the first run of data.
 func readImage(fd int, off, end int64) (beforeImage, error) {
 	if end-off > maxDenseImageSize {
 		// Preallocated blocks count as data while they are in the page cache.
@@ -89,7 +90,7 @@ type lastWrite struct {
 	size     int64  // size of the file without this write
 }
 
-// A change describes a modification of a file's bytes from off to end, and perhaps of its size.
+// A contentChange describes a modification of a file's bytes from off to end, and perhaps of its size.
 type change struct {
 	ino       uint64
 	path      string // a path by which the file can be opened
@@ -178,7 +179,7 @@ func (j *journal) lockFile(c change) (*dirtyFile, error) {
 	}
 }
 
-// release closes and removes the record of a file. The caller holds j.mu and u.mu.
+// releaseFile closes and removes the record of a file. The caller holds j.mu and u.mu.
 func (j *journal) release(ino uint64, u *dirtyFile) {
 	j.dropGenerations(u, len(u.gens))
 	u.closed = true
@@ -197,7 +198,7 @@ func (j *journal) writeBack(u *dirtyFile) (freed int64, err error) {
 	return j.dropGenerations(u, len(u.gens)), nil
 }
 
-// flush syncs a backing file, unless the server is lean.
+// syncBackingFile calls fdatasync on a backing file, unless [Options.Lean] has turned off real syncs.
 func (j *journal) flush(u *dirtyFile) error {
 	if j.lean {
 		return nil
@@ -205,8 +206,8 @@ func (j *journal) flush(u *dirtyFile) error {
 	return unix.Fdatasync(u.fd)
 }
 
-// dropGenerations discards a file's oldest n generations, which makes them durable, and returns the number of bytes
-// freed. The caller holds u.mu.
+// dropGenerations discards the undo data of a file's oldest n generations of changes, so that a power loss keeps those
+// changes. It returns the number of bytes freed. The caller holds u.mu.
 func (j *journal) dropGenerations(u *dirtyFile, n int) (freed int64) {
 	for _, g := range u.gens[:n] {
 		for _, m := range g.images {
@@ -224,7 +225,7 @@ func (j *journal) dropGenerations(u *dirtyFile, n int) (freed int64) {
 	return freed
 }
 
-// countTearableFiles returns how many of the node's files have a last write that is not durable.
+// countTearableFiles returns how many of the store's files have an unsynced last write, which a power loss could tear.
 func (j *journal) countTearableFiles() (n int) {
 	j.expireIfDue()
 	j.mu.Lock()
@@ -242,15 +243,16 @@ func (j *journal) countTearableFiles() (n int) {
 // currentGeneration returns the generation that a new change belongs to, and starts a generation if necessary.
 func (u *dirtyFile) currentGeneration(now time.Duration, size int64) *generation {
 	n := len(u.gens)
-	// A probe's generations never expire, so they end only with an fsync.
+	// The changes to a probe's file never become durable with time, so only an fsync ends their generation.
 	if n == 0 || u.gens[n-1].sealed || (u.nodeOwned && now-u.gens[n-1].began >= writeBackInterval) {
 		u.gens = append(u.gens, &generation{began: now, size: size})
 	}
 	return u.gens[len(u.gens)-1]
 }
 
-// seal ends the newest generation for an fsync and returns it, or nil if the file is durable. allocated reports whether
-// any generation changed the file's size or blocks.
+// sealGenerations closes the file's generations to further changes when an fsync begins. It returns the newest
+// generation, or nil if the file is durable. allocated reports whether any generation changed the file's size or
+// blocks.
 func (u *dirtyFile) seal() (newest *generation, allocated bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -260,14 +262,15 @@ func (u *dirtyFile) seal() (newest *generation, allocated bool) {
 	return newest, allocated
 }
 
-// isUnlinked reports whether the file is in no directory, not even the Trash.
+// isUnlinked reports whether the file has no name left, not even in the [Trash] directory.
 func (u *dirtyFile) isUnlinked() bool {
 	var st unix.Stat_t
 	return unix.Fstat(u.fd, &st) == nil && st.Nlink == 0
 }
 
-// resize calls f to truncate the file or allocate space in it. Such a change survives a torn write. So the last write
-// can still be torn only if f leaves its bytes alone, and tearing it must not shrink the file below the new size.
+// applyResize calls f to truncate the file or allocate space in it, and updates the record of the last write. Such a
+// change survives a torn write. The last write can therefore still be torn only if f leaves its bytes alone, and
+// tearing it must not shrink the file below the new size.
 func (u *dirtyFile) resize(c change, f func() (int, error)) (int, error) {
 	n, err := f()
 	var st unix.Stat_t
@@ -301,7 +304,8 @@ func (u *dirtyFile) undoAll() (lost int64, err error) {
 	return lost + max(st.Size-u.gens[0].size, 0), nil
 }
 
-// tear rolls back the end of the last write. The given share of the write survives, rounded down to a sector boundary.
+// tearLastWrite rolls back the end of the last write, and returns the number of bytes lost. The given share of the
+// write survives, rounded down to a sector boundary.
 func (u *dirtyFile) tear(share float64) (lost int64, err error) {
 	w := u.last
 	cut := max((w.off+int64(share*float64(w.end-w.off)))/sectorSize*sectorSize, w.off)
@@ -314,8 +318,8 @@ func (u *dirtyFile) tear(share float64) (lost int64, err error) {
 	return w.end - cut, errors.Join(writeFull(u.fd, old[cut-w.off:], cut), unix.Ftruncate(u.fd, size))
 }
 
-// save stores before-images for the parts of the range from off to end that have none yet. It returns the number of
-// bytes that it copied into memory.
+// saveBeforeImages copies those parts of the file range from off to end that the generation has not saved yet. It
+// returns the number of bytes that it copied into memory.
 func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 	for off < end {
 		i, _ := slices.BinarySearchFunc(g.images, off, func(m beforeImage, off int64) int {

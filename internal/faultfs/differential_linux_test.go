@@ -25,13 +25,14 @@ var (
 	powerFS    = flag.String("power.fs", "ext4", "file system to compare slowfs with: ext4 or xfs")
 )
 
-// TestPowerLossAgainstAKernel makes the same random calls on slowfs, with both models, and on a kernel file system, and
-// cuts the power of each. On all three, everything that POSIX calls durable must survive. The default model must leave
-// exactly what the fault reference describes. It must roll back no name that the kernel keeps, except after an fsync of
-// an unchanged directory, which does not commit on xfs.
+// TestPowerLossAgainstAKernel makes the same random calls on slowfs, with its default and its strict durability model,
+// and on a kernel file system, and then simulates a power loss on each. On all three, everything that POSIX calls
+// durable must survive. The default model must leave exactly what the manual's fault reference describes. It must roll
+// back no name that the kernel keeps, except after an fsync of an unchanged directory, which does not commit on xfs.
 func TestPowerLossAgainstAKernel(t *testing.T) {
 	kernel := mountKernelFS(t, *powerFS)
-	ordered, strict := newTestMount(t, ""), newTestMount(t, "lean") // searches are the main users of the strict model
+	// The strict model is tested with Options.Lean, because crash searches, which set that option, are its main users.
+	ordered, strict := newTestMount(t, ""), newTestMount(t, "lean")
 	ordered.send(request{Arm: true})
 	strict.send(request{Arm: true, Names: true})
 	var same, more, less, lostNames, strictOnly int
@@ -94,7 +95,7 @@ func TestPowerLossAgainstAKernel(t *testing.T) {
 	}
 }
 
-// An object is the file, directory or symbolic link found at a path after a power loss.
+// A survivingFile is the file, directory or symbolic link found at a path after a power loss.
 type object struct {
 	dir  bool
 	link string
@@ -126,8 +127,8 @@ func (n snapshot) matches(left map[string]object) bool {
 	return maps.EqualFunc(n, left, func(in *inode, o object) bool { return in.dir == o.dir && in.link == o.link })
 }
 
-// checkPOSIXGuarantees returns an error unless left has what POSIX guarantees at a path and below it: the synced
-// entries and bytes that were not changed afterwards.
+// checkPOSIXGuarantees returns an error unless the files left after a power loss include, at the path p and below it,
+// what POSIX guarantees: the synced entries and bytes that were not changed afterwards.
 func (m *model) checkPOSIXGuarantees(left map[string]object, p string, in *inode) error {
 	o, ok := left[p]
 	if !ok || o.dir != in.dir || o.link != in.link {

@@ -35,7 +35,8 @@ func newCrashDir(t *testing.T, m *testMount, name string) crashDir {
 	return d
 }
 
-// This test checks which calls make a write or a rename survive a power loss in the default model.
+// This test checks which calls make a write or a rename survive a power loss in the default durability model, which
+// follows ext4 and xfs.
 func TestCallsThatMakeChangesDurable(t *testing.T) { runOnOrdinaryAndLean(t, checkDurableCalls) }
 
 func checkDurableCalls(t *testing.T, m *testMount) {
@@ -147,7 +148,8 @@ func checkDurableCalls(t *testing.T, m *testMount) {
 	}
 }
 
-// The table includes cases in which a rollback could leave a file without any name.
+// The strict durability model rolls back names in unsynced directories, and must list those that the default model
+// would keep. The table includes cases in which a rollback could leave a file without any name.
 func TestStrictModelReportsNamesThatOnlyItRollsBack(t *testing.T) {
 	m := newTestMount(t, "")
 	m.send(request{Arm: true, Names: true})

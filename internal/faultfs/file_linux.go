@@ -12,17 +12,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file is the FUSE handle of an open file.
+// A fileHandle is the FUSE handle of an open file.
 type file struct {
 	*fs.LoopbackFile // provides Lseek, Getattr and Setattr; the kernel sends no lock requests
 	n                *node
 	fd               int // valid until Release, which the kernel sends after the last operation
 	passthrough      bool
 	direct           bool // opened with O_DIRECT, which bypasses the kernel's page cache
-	nodeOwned        bool // the file belongs to the node's programs, not to a probe
-	openedByShell    bool // a shell opened the file during provisioning; see isShellWrite
-	exempt           Parts
-	openedPath       string // the file's path when it was opened
+	nodeOwned        bool // the file belongs to the store under test, not to a probe that verifies a fault
+	openedByShell    bool // a start script's shell opened the file for writing; see isShellWrite
+	// exemptParts are the baseline speed limits of the [Volume] that do not apply to this file.
+	exempt     Parts
+	openedPath string // the file's path when it was opened
 
 	mu             sync.Mutex
 	lastFailedRead failedRead
@@ -68,8 +69,8 @@ var (
 	_ fs.FilePassthroughFder = (*file)(nil)
 )
 
-// newFile returns a handle for f. The name of f must be its path below the root, because a node that is being created
-// has no path yet.
+// newFileHandle returns a FUSE handle for f. The name of f must be its path below the root, because a file that is
+// being created is not yet in go-fuse's tree, which would otherwise give the path.
 func (n *node) newFile(f *os.File) *file {
 	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), nodeOwned: isNodeFile(f.Name())}
 	h.exempt = exemptVolumeParts(f.Name())
@@ -180,7 +181,8 @@ func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	})
 }
 
-// sync runs an fsync of the node through the rules and the journal. f syncs the backing file.
+// sync handles an fsync of this file or directory: it applies the fault rules, and tells the journal what has become
+// durable. f syncs the backing file.
 func (n *node) sync(ctx context.Context, own bool, exempt Parts, dataOnly bool, f func() syscall.Errno) syscall.Errno {
 	call := Call{Op: Fsync, Name: "fsync", File: n.s.pathOf(n), Own: own, exempt: exempt}
 	return n.s.handleCall(ctx, call, func(Decision) (int, syscall.Errno) {
@@ -244,7 +246,7 @@ type dirStream interface {
 	fs.FileFsyncdirer
 }
 
-// A dir is an open directory.
+// A dirHandle is the FUSE handle of an open directory.
 type dir struct {
 	dirStream
 	n *node
@@ -257,8 +259,8 @@ func (d *dir) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
 	})
 }
 
-// Readdirent omits the journal's directory. It omits the probes' files for all users but root, because programs such
-// as initdb require an empty directory.
+// Readdirent returns the next directory entry, but omits the [Trash] directory. It also omits the files of brownout's
+// probes for all users but root, because programs such as initdb require an empty directory.
 func (d *dir) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
 	caller, _ := fuse.FromContext(ctx)
 	for {

@@ -13,10 +13,10 @@ import (
 	"brownout/internal/seed"
 )
 
-// A Filter selects calls. An empty field selects all.
+// A Filter selects file system calls by name and path. An empty field matches every call.
 type Filter struct {
-	Name string `json:"name,omitempty"` // see [Call.Name]; open includes create
-	File string `json:"file,omitempty"` // see [Match]; a rename matches by its old or its new name
+	Name string `json:"name,omitempty"` // the call's name, as in [Call.Name]; "open" also matches "create"
+	File string `json:"file,omitempty"` // a glob for [Match]; a rename matches by its old or its new name
 }
 
 func (f Filter) matches(c Call) bool {
@@ -33,7 +33,8 @@ func Match(glob, file string) bool {
 	return ok
 }
 
-// ClassOf returns the class of a [Call.Name], or of a class.
+// ClassOf returns the class of operations for a call name such as "unlink" (see [Call.Name]). The name of a class is
+// returned unchanged.
 func ClassOf(name string) Op {
 	switch op := Op(name); {
 	case op == All || slices.Contains(Ops, op):
@@ -44,8 +45,8 @@ func ClassOf(name string) Op {
 	return Meta
 }
 
-// StandIn returns a marker for the name of a probe file. Filters treat a file with that marker as if its name matched
-// glob.
+// StandIn returns a marker to append to the name of a probe's file. Filters treat a file with that marker as if its
+// name matched glob, so that the probe experiences a fault that is limited to such files.
 func StandIn(glob string) string {
 	var name []byte
 	glob = path.Clean(glob)
@@ -79,7 +80,7 @@ func pathForFilter(file string) string {
 	return file
 }
 
-// Scoped rules apply only to the calls that a filter selects.
+// Scoped is a set of fault rules that applies only to the calls that a filter selects.
 type Scoped struct {
 	ID     int     `json:"id"`
 	Filter Filter  `json:"filter"`
@@ -87,7 +88,7 @@ type Scoped struct {
 	Rules  Rules   `json:"rules"`
 }
 
-// A scope is the state of one set of [Scoped] rules in an engine.
+// A scopedEngine is the state of one set of [Scoped] rules in an engine.
 type scope struct {
 	Scoped
 	engine *Engine
@@ -108,7 +109,7 @@ func newScope(s Scoped, runSeed uint64, before []*scope) (_ *scope, err error) {
 	return x, err
 }
 
-// decide adds the scope's decision on a call to d.
+// decide adds the effects of the scoped rules on a call to d, if the filter selects the call.
 func (x *scope) decide(call Call, now time.Duration, d *Decision) {
 	if !x.Filter.matches(call) || !x.engine.Touches(call.Op) || (x.Share > 0 && (call.Part || !x.sampleShare())) {
 		return
@@ -130,13 +131,13 @@ func (x *scope) sampleShare() bool {
 	return uniform(x.rng) < x.Share
 }
 
-// anyEngineFor reports whether test is true for e, or for the engine of a scope that selects the call.
+// anyEngineFor reports whether test is true for e, or for the engine of any [Scoped] rules that select the call.
 func (e *Engine) anyEngineFor(call Call, test func(*Engine) bool) bool {
 	return test(e) ||
 		slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.Filter.matches(call) && test(x.engine) })
 }
 
-// corrupts reports whether r flips bits in any file.
+// hasCorruption reports whether r flips bits in any file.
 func (r Rules) corrupts() bool {
 	return len(r.Corrupt) > 0 || slices.ContainsFunc(r.Scoped, func(s Scoped) bool { return s.Rules.corrupts() })
 }

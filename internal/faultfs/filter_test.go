@@ -24,7 +24,7 @@ func TestFiltersSelectCalls(t *testing.T) {
 		{Filter{"open", "./log"}, Call{Name: "create", File: "log"}, true},
 		{Filter{"open", "./log"}, Call{Name: "open", File: "a/log"}, false},
 		{Filter{"create", ""}, Call{Name: "open", File: "log"}, false},
-		// the StandIn marker has an effect only in the names of probe files
+		// The marker from [StandIn] has no effect in the name of a file that does not belong to a probe.
 		{Filter{"", "*.wal"}, Call{File: "x" + StandIn("*.wal")}, false},
 	} {
 		if got := tt.matches(tt.call); got != tt.want {

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A node is a file or directory. Operations that it does not override are done by go-fuse's loopback node on the
-// backing path.
+// A fuseNode is a file or directory in the FUSE tree. Operations that it does not override are done by go-fuse's
+// loopback node on the backing path.
 type node struct {
 	*fs.LoopbackNode
 	s *Server
@@ -61,12 +61,12 @@ func (s *Server) wrap(ops fs.InodeEmbedder) fs.InodeEmbedder {
 	return &node{LoopbackNode: ops.(*fs.LoopbackNode), s: s}
 }
 
-// WrapChild wraps each loopback node that go-fuse discovers in a slowfs node.
+// WrapChild wraps each loopback node that go-fuse discovers in a fuseNode.
 func (n *node) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedder {
 	return n.s.wrap(ops)
 }
 
-// callOn returns a Call with the given [Call.Name] on a path below the root.
+// newPathCall returns a Call with the given [Call.Name] on a path below the root.
 func callOn(name, file string) Call {
 	return Call{Op: ClassOf(name), Name: name, File: cmp.Or(file, "."), Own: isNodeFile(file)}
 }
@@ -81,7 +81,7 @@ func (s *Server) handleMetadataCall(
 	return s.handleCall(ctx, call, func(Decision) (int, syscall.Errno) { return f() })
 }
 
-// perform applies the rules to an operation, runs it on the backing files, and counts it.
+// performCall applies the fault rules to an operation, runs it on the backing files, and counts it.
 func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) (errno syscall.Errno) {
 	op, c := call.Op, &s.ops[opIndex(call.Op)]
 	begin := time.Now()
@@ -134,8 +134,8 @@ func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, 
 	return errno
 }
 
-// ifPowered calls f, which uses the backing files, and keeps the power on meanwhile. After a power loss it returns EIO
-// instead.
+// runIfPowered calls f, which uses the backing files, and blocks a simulated power loss until f returns. After a power
+// loss it returns EIO without calling f.
 func (s *Server) ifPowered(f func() (int, syscall.Errno)) (int, syscall.Errno) {
 	s.power.RLock()
 	defer s.power.RUnlock()
@@ -148,7 +148,7 @@ func (s *Server) ifPowered(f func() (int, syscall.Errno)) (int, syscall.Errno) {
 // childPath returns the path, relative to the root, of a name in this directory.
 func (n *node) childPath(name string) string { return filepath.Join(n.Path(n.Root()), name) }
 
-// pathOf returns the path of a node below the root, or "" if no filter or watcher needs it. For an unlinked file it
+// pathOf returns the path of n below the root, or "" if no [Filter] or [Watcher] needs it. For an unlinked file it
 // returns the path under which the file was opened.
 func (s *Server) pathOf(n *node) string {
 	if s.opt.Watcher == nil && s.engine.Load().scopes == nil {
@@ -176,7 +176,7 @@ func (n *node) journalOf(name string) *journal {
 	return n.s.journal
 }
 
-// backingPath returns the backing path.
+// backingPath returns the path of this file or directory in the backing file system.
 func (n *node) backingPath() string { return filepath.Join(n.RootData.Path, n.Path(n.Root())) }
 
 func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
@@ -195,8 +195,8 @@ func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFl
 	return fh, 0, errno
 }
 
-// openBelow opens a path below the backing directory. It follows no symbolic links, because the node's user can create
-// links and the server opens files as root.
+// openBackingFile opens a path below the backing directory. It follows no symbolic links, because the user that runs
+// the store can create links and the server opens files as root.
 func (s *Server) openBelow(path string, flags int) (int, error) {
 	if path == "" {
 		path = "."
@@ -288,8 +288,9 @@ func (n *node) adoptHandle(
 	return f, 0
 }
 
-// ownerContext returns a context whose caller go-fuse makes the owner of a new entry in this directory. A setgid
-// directory passes on its group, and to subdirectories also its setgid bit, which is returned in inherited.
+// ownerContext returns the context to pass to go-fuse when it creates an entry in this directory. go-fuse makes the
+// context's caller the owner of the entry. A setgid directory passes on its group, and to subdirectories also its
+// setgid bit, which is returned in inherited.
 func (n *node) ownerContext(ctx context.Context) (_ context.Context, inherited uint32) {
 	var st unix.Stat_t
 	caller, ok := fuse.FromContext(ctx)
@@ -320,7 +321,7 @@ func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, 
 	if errno != 0 {
 		return nil, 0, errno
 	}
-	if n.s.opt.Lean && !n.IsRoot() { // the root's listing depends on the caller
+	if n.s.opt.Lean && !n.IsRoot() { // the root is not cached, because its listing depends on the caller
 		ff |= fuse.FOPEN_CACHE_DIR
 	}
 	if h, ok := fh.(dirStream); ok {

@@ -67,14 +67,16 @@ func rerunInMountNamespace() int {
 	return cmd.ProcessState.ExitCode()
 }
 
-// A request is a command from a test to the server process.
+// A serverRequest is a command from a test to the server process.
 type request struct {
 	Rules   *Rules
 	Unmount bool
-	Arm     bool
-	Lose    bool // lose power, then mount and arm again
+	// Arm starts recording unsynced changes.
+	Arm  bool
+	Lose bool // simulate a power loss, then mount and arm again
+	// Torn is the share of each last write that survives Lose. If it is negative, no write is torn.
 	Torn    float64
-	Names   bool // selects the strict model for Arm and Lose
+	Names   bool // selects the strict durability model for Arm and Lose
 	Collect bool // run a garbage collection
 	Syncfs  bool
 	Wait    time.Duration // advances the journal's clock by this much
@@ -87,7 +89,7 @@ type response struct {
 	CPU   time.Duration // CPU time that the server has used so far
 }
 
-// serve mounts slowfs and executes the requests that arrive on standard input.
+// runServerProcess mounts slowfs and executes the requests that arrive on standard input.
 func serve(backing, point, mode string) {
 	opt := Options{Passthrough: mode == "passthrough", Lean: strings.Contains(mode, "lean")}
 	if strings.Contains(mode, "watched") {

@@ -9,18 +9,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxOpenIOFiles bounds the number of files that [ioCounts] keeps open.
+// maxOpenIOFiles bounds the number of /proc files that [threadIOReader] keeps open.
 const maxOpenIOFiles = 64
 
-// ioCounts reads the I/O accounting of threads. It keeps their files in /proc open, because opening one costs several
-// times as much as reading it. The zero value is ready to use.
+// threadIOReader reads the I/O accounting of threads. It keeps their files in /proc open, because opening a file costs
+// several times as much as reading it. The zero value is ready to use.
 type ioCounts struct {
 	mu    sync.Mutex
 	files map[uint32]*os.File // by thread ID; a file is removed from the map while it is being read
 }
 
 // completedCalls returns a thread's counts of completed reads and writes, as text. ok is false on a kernel without
-// CONFIG_TASK_IO_ACCOUNTING, where each request then counts as a call.
+// CONFIG_TASK_IO_ACCOUNTING, where each FUSE request then counts as a separate system call.
 func (c *ioCounts) completedCalls(tid uint32) (done string, ok bool) {
 	if f := c.takeFile(tid); f != nil {
 		if done, ok := c.read(tid, f); ok { // the read fails if the ID has been reused by another thread
@@ -71,5 +71,5 @@ func (c *ioCounts) storeFile(tid uint32, f *os.File) {
 	c.files[tid] = f
 }
 
-// threadIO is shared by all mounts of this process.
+// threadIO reads the I/O accounting of calling threads for all mounts of this process.
 var threadIO ioCounts

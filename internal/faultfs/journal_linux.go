@@ -22,38 +22,40 @@ import (
 // A file's bytes and size are durable when an fsync or fdatasync of the file that began after the change has returned,
 // or when the kernel would have written them back (contents_linux.go).
 //
-// In the default model, names (create, link, unlink, rename, mkdir, rmdir) follow the journals of ext4 and xfs: a
-// commit makes all earlier changes durable, in every directory. An fsync commits if its file or directory has changed;
-// an fdatasync that covers only overwrites does not. A timer commits, too. The strict model can also lose names as
-// POSIX allows (names_linux.go).
+// There are two durability models for changes of names (create, link, unlink, rename, mkdir, rmdir). The default model
+// follows the journals of ext4 and xfs: a commit makes all earlier changes durable, in every directory. An fsync
+// commits if its file or directory has changed; an fdatasync that covers only overwrites does not. A timer commits,
+// too. The strict model also loses the names in unsynced directories, as POSIX allows (names_linux.go).
 //
 // Modes, owners and times are never rolled back. The names of probe files are always durable, and a probe's fsync
 // covers only the probe's own bytes: measuring must not change what a node loses.
 type journal struct {
 	root             int // descriptor of the backing directory
 	tracksTornWrites bool
-	strict           bool
-	zeroFill         bool // the power loss in progress keeps file sizes, so lost appends read as zeros
-	lean             bool // see [Options.Lean]
-	epoch            time.Time
+	// strictModel is set if the journal also keeps committed name changes until their directory is synced.
+	strict   bool
+	zeroFill bool // the power loss in progress keeps file sizes, so lost appends read as zeros
+	lean     bool // never sync the backing files; see [Options.Lean]
+	epoch    time.Time
 
 	lastExpiry       atomic.Int64  // when expire last ran, in nanoseconds since epoch
-	imageBytes       atomic.Int64  // total size of the before-images in memory
-	durableEvents    atomic.Uint64 // incremented whenever changes of the node become durable
-	writtenBackBytes atomic.Uint64 // bytes made durable early to keep the journal within its bounds
+	imageBytes       atomic.Int64  // total size of the saved old file contents in memory
+	durableEvents    atomic.Uint64 // incremented whenever changes of the store become durable
+	writtenBackBytes atomic.Uint64 // bytes made durable early to keep the journal within its size limits
 
 	mu            sync.Mutex    // guards the fields below; acquired before dirtyFile.mu
 	nameChanges   []*nameChange // name changes that can still be rolled back, oldest first
 	seq           uint64        // sequence number of the latest metadata change
-	committedSeq  uint64        // changes up to this sequence number are durable in the default model
+	committedSeq  uint64        // changes up to this sequence number are committed, as on ext4 or xfs
 	lastTrashID   uint64
-	trashBytes    int64                 // total size of the files in the Trash
+	trashBytes    int64                 // total size of the removed files kept in the [Trash] directory
 	nameChangeSeq map[uint64]uint64     // by inode: sequence number of its latest uncommitted name change
 	attrChangeSeq map[uint64]uint64     // like nameChangeSeq, for mode, owner and times, which an fdatasync ignores
 	files         map[uint64]*dirtyFile // files with unsynced changes, by inode
 }
 
-// Linux also makes changes durable without an fsync. These are its default timings.
+// Linux also makes changes durable without an fsync. These are its default timings for committing the file system's
+// journal, and for writing back dirty pages.
 const (
 	commitAfter       = 30 * time.Second // as on xfs and btrfs; ext4 commits after 5 s
 	expireAfter       = 30 * time.Second // vm.dirty_expire_centisecs
@@ -63,27 +65,29 @@ const (
 // Size limits of a journal. Changes beyond them are made durable, as by a kernel that is short of memory;
 // [Loss.WrittenBack] counts the bytes.
 const (
-	maxImageBytes  = 128 << 20 // before-images held in memory
-	maxTrashBytes  = 1 << 30   // removed files that only the strict model would restore
-	maxNameChanges = 1 << 14   // name changes that only the strict model would roll back
+	maxImageBytes  = 128 << 20 // saved old file contents, held in memory
+	maxTrashBytes  = 1 << 30   // removed files that only the strict durability model would restore
+	maxNameChanges = 1 << 14   // name changes that only the strict durability model would roll back
 )
 
-// A Loss summarises what a power loss discarded.
+// A Loss summarises what a simulated power loss discarded.
 type Loss struct {
-	Files       int    `json:"files"` // files with unsynced bytes or size
-	Bytes       uint64 `json:"bytes"` // bytes rolled back or truncated
-	Names       int    `json:"names"` // name changes rolled back
-	Torn        int    `json:"torn"`  // files whose last write was torn
-	Own         int    `json:"own"`   // affected files and names of the node, without those of probes
+	Files       int    `json:"files"` // number of files with unsynced bytes or size
+	Bytes       uint64 `json:"bytes"` // number of bytes rolled back or truncated
+	Names       int    `json:"names"` // number of name changes rolled back
+	Torn        int    `json:"torn"`  // number of files whose last write was torn
+	Own         int    `json:"own"`   // number of affected files and names of the store, without those of probes
 	WrittenBack uint64 `json:"written_back,omitempty"`
+	// WrittenBack is the number of bytes that were made durable early, to keep the journal within its size limits.
 
-	// Default is the number of the node's files and names that the default model rolls back.
+	// Default is the number of the store's files and names that the default durability model, which follows ext4 and
+	// xfs, rolls back.
 	Default int `json:"default,omitempty"`
-	// Unsynced are the paths of the node's files that lost bytes.
+	// Unsynced lists the paths of the store's files that lost bytes.
 	Unsynced []string `json:"unsynced,omitempty"`
-	// StrictOnly are the paths that the strict model rolled back and the default model keeps.
+	// StrictOnly lists the paths that the strict durability model rolled back and that the default model keeps.
 	StrictOnly []string `json:"strict_only,omitempty"`
-	// Zeroed are the paths of the node's files that now end in zeros.
+	// Zeroed lists the paths of the store's files whose lost end was replaced with zeros.
 	Zeroed []string `json:"zeroed,omitempty"`
 }
 
@@ -101,7 +105,7 @@ func newJournal(root int, k Keep) (*journal, error) {
 	return j, nil
 }
 
-// enable adds support for the kinds of power loss in k, from now on.
+// enableLossKinds makes the journal also record what the kinds of power loss in k need, from now on.
 func (j *journal) enable(k Keep) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -109,8 +113,8 @@ func (j *journal) enable(k Keep) {
 	j.strict = j.strict || k.Names
 }
 
-// sync calls f to sync a file or directory, and then marks the changes that this covers as durable. own is false for a
-// probe's sync, which commits no names.
+// sync calls f to sync a file or directory, and then marks the changes that this covers as durable. nodeOwned is false
+// for the sync of a probe's file, which makes no name changes durable.
 func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscall.Errno) syscall.Errno {
 	j.mu.Lock()
 	u := j.files[ino]
@@ -149,7 +153,7 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscal
 	return 0
 }
 
-// syncAll makes all of the node's bytes and names durable, as syncfs(2) does.
+// syncAll makes all of the store's bytes and names durable, as syncfs(2) does.
 func (j *journal) syncAll() error {
 	j.mu.Lock()
 	files := slices.Collect(maps.Values(j.files))
@@ -173,7 +177,8 @@ func (j *journal) syncAll() error {
 	return nil
 }
 
-// recordAttrChange records a change of an inode's mode, owner or times, so that its next fsync commits.
+// recordAttrChange records a change of an inode's mode, owner or times, so that the inode's next fsync commits all
+// earlier metadata changes.
 func (j *journal) recordAttrChange(ino uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -182,7 +187,8 @@ func (j *journal) recordAttrChange(ino uint64) {
 	j.attrChangeSeq[ino] = j.seq
 }
 
-// commit makes the changes up to seq durable in the default model. The caller holds j.mu.
+// commit makes the metadata changes up to seq durable in the default durability model, like a journal commit of ext4.
+// The caller holds j.mu.
 func (j *journal) commit(seq uint64) {
 	if seq <= j.committedSeq {
 		return
@@ -225,8 +231,8 @@ func (j *journal) expire() {
 	}
 	for ino, u := range j.files {
 		u.mu.Lock()
-		// A probe's bytes never expire. The probe verifies the fault with bytes that it never syncs, however long the
-		// fault takes to start.
+		// A probe's bytes never become durable with time. The probe verifies the power loss with bytes that it never
+		// syncs, and they must be lost however long the fault takes to start.
 		for u.nodeOwned && len(u.gens) > 0 && now-u.gens[0].began >= expireAfter+writeBackInterval {
 			j.dropGenerations(u, 1)
 		}
@@ -269,8 +275,8 @@ func (j *journal) losePower(strict bool) (loss Loss, err error) {
 	return j.finishLoss(loss, append(errs, j.undo(undone)))
 }
 
-// tear simulates a power loss that keeps only the given share of each file's last write, if that write is not durable.
-// Everything else survives.
+// tearLastWrites simulates a power loss that keeps only the given share of each file's last write, if that write is not
+// durable. Everything else survives.
 func (j *journal) tear(share float64) (loss Loss, err error) {
 	j.expire()
 	var errs []error
@@ -311,7 +317,7 @@ func (j *journal) rollBack(u *dirtyFile, loss *Loss, undo func() (int64, error))
 	return lost, unix.Ftruncate(u.fd, before.Size)
 }
 
-// finishLoss completes the summary of a power loss, closes the journal's files and removes the Trash.
+// finishLoss completes the summary of a power loss, closes the journal's files and removes the [Trash] directory.
 func (j *journal) finishLoss(loss Loss, errs []error) (Loss, error) {
 	slices.Sort(loss.Zeroed)
 	loss.WrittenBack = j.writtenBackBytes.Load()
@@ -335,6 +341,7 @@ func (j *journal) path(name string) string { return path.Join(procFD(j.root), na
 
 func procFD(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
 
+// errnoOf returns the errno that err wraps, 0 for nil, or EIO for any other error.
 func fsErrno(err error) syscall.Errno {
 	if err == nil {
 		return 0

@@ -1,9 +1,10 @@
 package faultfs
 
-// Keep selects the extra kinds of power loss that a journal must support.
+// Keep selects the extra kinds of power loss that slowfs must be able to simulate, besides the loss of all unsynced
+// data.
 type Keep struct {
-	Torn  bool // a prefix of each file's last write may survive
-	Names bool // names in unsynced directories may be lost
+	Torn  bool // torn writes: a prefix of each file's last write may survive
+	Names bool // lost names: entries of unsynced directories may be rolled back
 }
 
 // Layer is the directory, below the root, that holds a container's writable layer.

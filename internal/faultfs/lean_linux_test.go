@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// runOnOrdinaryAndLean runs a test on an ordinary server and on a lean one.
+// runInBothServerModes runs a test on an ordinary server and on a server in low-overhead mode ([Options.Lean]).
 func runOnOrdinaryAndLean(t *testing.T, test func(*testing.T, *testMount)) {
 	for _, mode := range []string{"ordinary", "lean"} {
 		t.Run(mode, func(t *testing.T) { test(t, newTestMount(t, mode)) })

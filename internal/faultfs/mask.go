@@ -22,7 +22,7 @@ var (
 	readablePartPattern = lazyRegexp(`[A-Za-z][a-z]{4,}`)
 )
 
-// maskPath returns a glob that matches a path and the paths that differ from it only in their numbers and random words.
+// maskPath returns a glob for a path, with * in place of its numbers and randomly generated words.
 func maskPath(file string) string {
 	if !strings.ContainsAny(file, `0123456789*?[\`) && file == strings.ToLower(file) {
 		return file
@@ -36,8 +36,8 @@ func maskPath(file string) string {
 	return numberPattern().ReplaceAllLiteralString(file, "*")
 }
 
-// looksRandom reports whether a word looks randomly generated. A false positive does little harm: it only merges kinds
-// of call.
+// looksRandom reports whether a word looks randomly generated. A false positive does little harm: the [Watcher] only
+// counts the calls on different files together.
 func looksRandom(word string) bool {
 	letters := 0
 	for _, part := range readablePartPattern().FindAllString(word, -1) {

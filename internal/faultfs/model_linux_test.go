@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A model makes random file system calls in a directory, and tracks what must survive a power loss according to POSIX
-// and to the fault reference. It shares no code with the journal.
+// A referenceModel makes random file system calls in a directory, and tracks what must survive a power loss according
+// to POSIX and to the manual's fault reference. It shares no code with the journal.
 type model struct {
 	t      *testing.T
 	rng    *rand.Rand
@@ -25,15 +25,16 @@ type model struct {
 	calls  []string
 
 	history        []snapshot // the state of the tree after each name change
-	committedIndex int        // index in history of the latest state that the default model keeps
+	committedIndex int        // index in history of the latest state that the default durability model keeps
 	dirSyncIndex   int        // index in history at the latest directory fsync; ext4 commits even if the directory is unchanged
 
 	dirtyMtimes map[*inode]bool // files whose data was synced, but whose mtime is not committed
 }
 
-// A snapshot maps every path of a tree to its inode. The root's path is "".
+// A treeSnapshot maps every path of a tree to its inode. The root's path is "".
 type snapshot map[string]*inode
 
+// A modelInode is the state of a file, directory or symbolic link in a referenceModel.
 type inode struct {
 	dir  bool
 	link string // target of a symbolic link
@@ -74,7 +75,7 @@ func (m *model) absPath(p string) string     { return path.Join(m.dir, p) }
 func parent(p string) string                 { return strings.TrimPrefix(path.Dir("/"+p), "/") }
 func isAtOrBelow(p, dir string) bool         { return dir == "" || p == dir || strings.HasPrefix(p, dir+"/") }
 
-// pick returns a random path for which fits is true, and its inode.
+// pickRandomPath returns a random path for which fits is true, and its inode. The inode is nil if no path fits.
 func (m *model) pick(fits func(string, *inode) bool) (string, *inode) {
 	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(m.current())),
 		func(p string) bool { return !fits(p, m.current()[p]) })
@@ -105,7 +106,7 @@ func (m *model) recordNameChange(f func(next snapshot), paths ...string) {
 	m.history = append(m.history, next)
 }
 
-// move copies a subtree of the current snapshot to a new path in next.
+// copySubtree copies a subtree of the current snapshot to a new path in next.
 func (m *model) move(next snapshot, from, to string) {
 	for p, in := range m.current() {
 		if isAtOrBelow(p, from) {
@@ -132,7 +133,7 @@ func (in *inode) resize(size int) {
 	in.posixGuaranteed = in.posixGuaranteed[:min(size, len(in.posixGuaranteed))]
 }
 
-// sync records an fsync, or an fdatasync.
+// sync records an fsync of the inode, or an fdatasync if dataOnly is set.
 func (m *model) sync(in *inode, dataOnly bool) {
 	commits := in.lastNameChange > m.committedIndex || in.allocChanged ||
 		(!dataOnly && (in.written || m.dirtyMtimes[in]))
@@ -287,7 +288,7 @@ func (m *model) modify(p string, file *inode) {
 		file.write(off, make([]byte, len(data)))
 		file.resize(len(file.contents))
 	case (how == 3 || how == 4) && !file.written:
-		// only on a clean file: a kernel syncs just this write, but slowfs syncs the whole file
+		// This needs a file without unsynced writes: a kernel syncs just this write, but slowfs syncs the whole file.
 		m.log("write %s %d+%d with O_SYNC (data only: %v)", p, off, len(data), how == 4)
 		m.withFile(p, unix.O_WRONLY|map[int]int{3: unix.O_SYNC, 4: unix.O_DSYNC}[how], write)
 		file.write(off, data)

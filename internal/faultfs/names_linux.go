@@ -17,7 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Trash is the directory, in the backing directory, that keeps removed or replaced files for a rollback.
+// Trash is the name of the directory, in the backing directory, that keeps removed or replaced files so that a
+// simulated power loss can restore them.
 const Trash = ".slowfs-undo"
 
 // A nameChange is an unsynced system call that changed directory entries. It survives a power loss entirely or not at
@@ -25,16 +26,17 @@ const Trash = ".slowfs-undo"
 type nameChange struct {
 	seq        uint64
 	at         time.Duration
-	edits      []edit // one edit, or for a rename two: the old name, then the new one
-	exchange   bool   // a rename with RENAME_EXCHANGE
+	edits      []edit // one edit, or two for a rename: the old name, then the new name
+	exchange   bool   // the call was a rename with RENAME_EXCHANGE
 	mkdir      bool
 	movesDir   bool   // the call moved a directory to another parent
-	trashPath  string // path in the Trash of the inode that the last edit removed or replaced, or ""
-	trashBytes int64  // disk space that the inode takes in the Trash
-	durable    bool   // the change is durable in the strict model
+	trashPath  string // path in the [Trash] directory of the inode that the last edit removed or replaced, or ""
+	trashBytes int64  // disk space that the inode at trashPath takes
+	durable    bool   // the change is durable even in the strict durability model
 }
 
-// An edit is the change of one directory entry from one inode to another. Inode 0 means that the entry does not exist.
+// An entryEdit is the change of one directory entry from one inode to another. Inode 0 means that the entry does not
+// exist.
 type edit struct {
 	entry
 	path          string // the entry's path below the root at the time of the edit
@@ -42,7 +44,7 @@ type edit struct {
 	synced        bool // the entry's directory was synced after the edit
 }
 
-// An entry is a name in a directory. It identifies the directory by inode, because the path may change.
+// A dirEntry is a name in a directory. It identifies the directory by inode, because the path may change.
 type entry struct {
 	dir  uint64
 	name string
@@ -134,15 +136,15 @@ func (j *journal) rename(dirs [2]uint64, from, to string, flags uint) error {
 
 func isDir(st *unix.Stat_t) bool { return st.Mode&unix.S_IFMT == unix.S_IFDIR }
 
-// assignTrashPath chooses the path in the Trash for the inode that a change removes.
+// assignTrashPath chooses the path in the [Trash] directory for the inode that a change removes.
 func (j *journal) assignTrashPath(o *nameChange, st *unix.Stat_t) {
 	j.lastTrashID++
 	o.trashPath = path.Join(Trash, strconv.FormatUint(j.lastTrashID, 10))
 	o.trashBytes = st.Blocks * sectorSize
 }
 
-// moveToTrash moves a file or an empty directory to the Trash. Its inode number thus stays in use, and is not reused
-// while the journal refers to it.
+// moveToTrash moves a file or an empty directory to the [Trash] directory. Its inode number thus stays in use, and is
+// not reused while the journal refers to it.
 func (j *journal) moveToTrash(o *nameChange, name string, st *unix.Stat_t) error {
 	if isDir(st) {
 		d, err := os.Open(j.path(name))
@@ -160,7 +162,7 @@ func (j *journal) moveToTrash(o *nameChange, name string, st *unix.Stat_t) error
 	return unix.Renameat(j.root, name, j.root, o.trashPath)
 }
 
-// record appends a name change. The caller holds j.mu, as for all methods below.
+// recordNameChange appends a name change to the journal. The caller holds j.mu, as for all methods below.
 func (j *journal) record(o *nameChange) {
 	j.seq++
 	o.seq = j.seq
@@ -174,12 +176,12 @@ func (j *journal) record(o *nameChange) {
 	j.nameChanges = append(j.nameChanges, o)
 }
 
-// countUpTo returns the number of name changes with a sequence number of at most seq.
+// countNameChangesUpTo returns the number of name changes with a sequence number of at most seq.
 func (j *journal) countUpTo(seq uint64) int {
 	return sort.Search(len(j.nameChanges), func(i int) bool { return j.nameChanges[i].seq > seq })
 }
 
-// makeNamesDurable makes the name changes up to seq durable in both models.
+// makeNamesDurable makes the name changes up to seq durable, in both the default and the strict durability model.
 func (j *journal) makeNamesDurable(seq uint64) {
 	n := j.countUpTo(seq)
 	for _, o := range j.nameChanges[:n] {
@@ -189,14 +191,14 @@ func (j *journal) makeNamesDurable(seq uint64) {
 	j.nameChanges = j.nameChanges[n:]
 }
 
-// discardUndo frees what a rollback of the change would have needed.
+// discardUndoData deletes the removed file that the journal kept in order to roll back the change, if there is one.
 func (j *journal) discardUndo(o *nameChange) {
 	j.durableEvents.Add(1)
 	if o.trashPath == "" {
 		return
 	}
 	j.trashBytes -= o.trashBytes
-	_ = os.Remove(j.path(o.trashPath)) // on error the file is removed later, with the Trash
+	_ = os.Remove(j.path(o.trashPath)) // on error the file is removed later, with the whole directory
 	ino := o.edits[len(o.edits)-1].before
 	if u := j.files[ino]; u != nil {
 		u.mu.Lock()
@@ -207,9 +209,10 @@ func (j *journal) discardUndo(o *nameChange) {
 	}
 }
 
-// applyDirSync applies the fsync of a directory in the strict model. A change is durable when a directory that it
-// changed was synced afterwards, and that directory's own creation is durable. The earlier changes that it depends on
-// become durable with it. The surviving state is thus always the result of a subset of the calls, in their order.
+// applyDirSync applies the fsync of a directory in the strict durability model. A change is durable when a directory
+// that it changed was synced afterwards, and that directory's own creation is durable. The earlier changes that it
+// depends on become durable with it. The surviving state is thus always the result of a subset of the calls, in their
+// order.
 func (j *journal) applyDirSync(dir, seq uint64) {
 	again := false
 	for _, o := range j.nameChanges[:j.countUpTo(seq)] {
@@ -253,6 +256,7 @@ const (
 	keyDirMoves    = ""   // every move of a directory, since undoing only one could create a cycle
 )
 
+// addFor adds the prerequisites of the change o to the set.
 func (n prerequisites) add(o *nameChange) {
 	for _, e := range o.edits {
 		n[e.entry] = true
@@ -268,6 +272,7 @@ func (n prerequisites) add(o *nameChange) {
 	}
 }
 
+// includes reports whether the change o is one of the prerequisites.
 func (n prerequisites) has(o *nameChange) bool {
 	return (o.movesDir && n[entry{0, keyDirMoves}]) || slices.ContainsFunc(o.edits, func(e edit) bool {
 		return n[e.entry] || n[entry{e.dir, keyDirContents}] || (o.mkdir && n[entry{e.after, keyMkdir}]) ||
@@ -296,7 +301,7 @@ func changedPaths(series []*nameChange) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(paths)), func(p string) bool { return paths[path.Dir(p)] })
 }
 
-// undo rolls back a series of name changes, the latest first.
+// undoNameChanges rolls back a series of name changes, the latest first.
 func (j *journal) undo(series []*nameChange) error {
 	dirs, err := j.openDirs(series)
 	defer func() {

@@ -12,15 +12,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// This test checks which names survive a power loss. The default model commits names in the order of their creation.
-// The strict model keeps a name only after an fsync of its directory.
+// This test checks which names survive a power loss. The default durability model commits names in the order of their
+// creation. The strict model keeps a name only after an fsync of its directory.
 func TestNamesSurvivingPowerLossInEachModel(t *testing.T) {
 	m := newTestMount(t, "")
 	m.send(request{Arm: true, Names: true})
 	for i, tt := range []struct {
 		name string
 		do   func(d crashDir)
-		// files left by the default and by the strict model; each case starts with a/old and b/
+		// The files that the default and the strict model must leave. Each case starts with a/old and b/.
 		ordered, synced []string
 	}{
 		{"a new file, synced itself", func(d crashDir) { d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},

@@ -15,10 +15,10 @@ import (
 	"brownout/internal/seed"
 )
 
-// An Op is a class of operations.
+// An Op is a class of file system operations, to which a fault rule can apply.
 type Op string
 
-// Classes of operations.
+// These are the classes of file system operations.
 const (
 	Read   Op = "read"
 	Write  Op = "write"
@@ -26,7 +26,7 @@ const (
 	Open   Op = "open"  // open and create
 	Rename Op = "rename"
 	Meta   Op = "meta" // truncate, fallocate, unlink, mkdir, rmdir, link, symlink, chmod, chown
-	All    Op = "all"  // in rules, every class; for delays, only the classes without a delay of their own
+	All    Op = "all"  // matches every class in a rule; a delay for a specific class overrides it
 )
 
 // Ops lists all classes except [All]. Lookups, stat and readdir belong to no class, because they are cached on a slow
@@ -37,29 +37,30 @@ var Ops = []Op{Read, Write, Fsync, Open, Rename, Meta}
 type Rules struct {
 	Seed    uint64         `json:"seed,omitempty"`
 	Delay   map[Op][]Delay `json:"delay,omitempty"` // delays of one class add up
-	Hang    []Op           `json:"hang,omitempty"`  // classes that block while these rules are active
+	Hang    []Op           `json:"hang,omitempty"`  // classes of operations that block while these rules are active
 	Limit   []Limit        `json:"limit,omitempty"`
 	Error   []Error        `json:"error,omitempty"`
 	Corrupt []Corrupt      `json:"corrupt,omitempty"`
 	Full    []Full         `json:"full,omitempty"`
-	Lie     bool           `json:"lie,omitempty"`     // fsync only pretends to sync, which durability tests must catch
-	Release bool           `json:"release,omitempty"` // end all current waits
-	Scoped  []Scoped       `json:"scoped,omitempty"`
+	Lie     bool           `json:"lie,omitempty"` // fsync only pretends to sync, which durability tests must catch
+	// operations that are waiting when these rules are set continue at once
+	Release bool     `json:"release,omitempty"`
+	Scoped  []Scoped `json:"scoped,omitempty"`
 
-	NoVolume bool `json:"no_volume,omitempty"` // the [Volume] does not apply
+	NoVolume bool `json:"no_volume,omitempty"` // the baseline latency and limits of the [Volume] do not apply
 }
 
 // A Limit caps throughput or IOPS by queueing operations. Exactly one of Bytes and Ops is set.
 type Limit struct {
-	ID    int     `json:"id"` // id of the fault, whose state survives changes to other faults
+	ID    int     `json:"id"` // identifies the fault, so that its state survives changes to other faults
 	Op    Op      `json:"op"`
 	Bytes float64 `json:"bytes_per_s,omitempty"`
 	Ops   float64 `json:"ops_per_s,omitempty"`
 
-	Part Parts `json:"-"` // the part of the [Volume] that the limit implements; 0 for a fault's limit
+	Part Parts `json:"-"` // the field of the [Volume] that this limit implements; 0 for a fault's limit
 }
 
-// An Error makes operations fail without being performed.
+// An Error is a rule that makes operations fail without being performed.
 type Error struct {
 	ID    int           `json:"id"`
 	Op    Op            `json:"op"`
@@ -68,14 +69,14 @@ type Error struct {
 	After int64         `json:"after,omitempty"` // if Share is 0, the number of successes before all operations fail
 }
 
-// A Corrupt flips bits in the data that is read.
+// A Corrupt is a rule that flips bits in the data that is read.
 type Corrupt struct {
 	ID    int     `json:"id"`
 	Share float64 `json:"share"` // probability that a read is corrupted, 0..1
 	Bits  int     `json:"bits"`  // bits flipped in each corrupted read
 }
 
-// A Full limits the total growth of all files.
+// A Full is a rule that simulates a nearly full disk: all files together may grow by at most Free bytes.
 type Full struct {
 	ID   int   `json:"id"`
 	Free int64 `json:"free"`
@@ -84,13 +85,13 @@ type Full struct {
 // A Dist is a distribution of delays.
 type Dist string
 
-// Distributions. Delays are clamped to 0..[MaxDelay].
+// These are the distributions of delays. Delays are clamped to 0..[MaxDelay].
 const (
-	Constant Dist = "constant" // always Add
-	Uniform  Dist = "uniform"  // uniform in Add ± Jitter
-	Normal   Dist = "normal"   // mean Add, standard deviation Jitter
-	// Add + Jitter·(u^(-2/3) - 1) for a uniform u: at least Add, median Add + 0.59·Jitter, mean Add + 2·Jitter,
-	// infinite variance
+	Constant Dist = "constant" // the delay is always Add
+	Uniform  Dist = "uniform"  // the delay is uniform in Add ± Jitter
+	Normal   Dist = "normal"   // the delay has the mean Add and the standard deviation Jitter
+	// Pareto gives a delay of Add + Jitter·(u^(-2/3) - 1) for a uniform u. The minimum is Add, the median is Add +
+	// 0.59·Jitter, the mean is Add + 2·Jitter, and the variance is infinite.
 	Pareto Dist = "pareto"
 )
 
@@ -103,7 +104,7 @@ type Delay struct {
 	// Trace, if set, replaces the other fields: one delay per operation, replayed in a loop.
 	Trace []time.Duration `json:"trace_ns,omitempty"`
 
-	Part Parts `json:"-"` // the part of the [Volume] that the delay implements; 0 for a fault's delay
+	Part Parts `json:"-"` // the field of the [Volume] that this delay implements; 0 for a fault's delay
 }
 
 // MaxDelay is the longest delay, so that no delay blocks forever.
@@ -181,15 +182,15 @@ func (d Delay) validate() error {
 
 // A Decision is what happens to one operation.
 type Decision struct {
-	Hang  bool          // block for as long as the current rules require
-	Until time.Duration // time at which the limits let the operation begin, on the caller's clock; 0 for no wait
-	Bound bool          // the node's own operations alone exceed the limit
-	Delay time.Duration // wait before the operation
-	Errno syscall.Errno // error to return instead of performing it
-	Lie   bool          // report success without performing it
+	Hang  bool          // the operation blocks for as long as a hang rule is active
+	Until time.Duration // time at which the rate limits let the operation begin, on the caller's clock; 0 for no wait
+	Bound bool          // a rate limit throttles the operation, even if probes' operations are not counted
+	Delay time.Duration // how long to wait before the operation
+	Errno syscall.Errno // error to return instead of performing the operation
+	Lie   bool          // report success without performing the operation
 	Flip  []uint64      // offsets of bits to flip, modulo the length read
 
-	scopedLimit bool // a limit in [Scoped] rules applies to the operation
+	scopedLimit bool // a rate limit in [Scoped] rules applies to the operation
 }
 
 // An Engine applies one set of rules. It is safe for concurrent use. A decision depends only on the rules, the earlier
@@ -198,7 +199,7 @@ type Engine struct {
 	rules          Rules
 	classes        [6]classRules // indexed by opIndex
 	spaceLimits    []*fullState
-	mu             sync.Mutex // guards the state in limits, errors and flips
+	mu             sync.Mutex // guards the state in limits, errors and corruptions
 	limits         []*limitState
 	errors         []*errorState
 	flips          []*corruptState
@@ -222,7 +223,7 @@ type delayState struct {
 type limitState struct {
 	Limit
 	next         time.Duration // the earliest time for the next operation
-	nextNodeOnly time.Duration // like next, but counting only the node's own operations, not those of probes
+	nextNodeOnly time.Duration // like nextAllowed, but counting only the store's operations, not those of probes
 }
 
 type errorState struct {
@@ -340,14 +341,14 @@ func (o Op) covers(op Op) bool { return o == op || o == All }
 // Hangs reports whether operations of a class hang.
 func (e *Engine) Hangs(op Op) bool { return e.classes[opIndex(op)].hang }
 
-// Touches reports whether any rule applies to a class.
+// Touches reports whether any rule may apply to a class of operations.
 func (e *Engine) Touches(op Op) bool {
 	c := &e.classes[opIndex(op)]
 	return c.hang || c.delays != nil || e.hasSharedRules ||
 		slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.engine.Touches(op) })
 }
 
-// Limited reports whether a limit applies to a class.
+// Limited reports whether a throughput or IOPS limit applies to a class of operations.
 func (e *Engine) Limited(op Op) bool {
 	return slices.ContainsFunc(e.rules.Limit, func(l Limit) bool { return l.Op.covers(op) })
 }
@@ -356,13 +357,17 @@ func (e *Engine) Limited(op Op) bool {
 type Call struct {
 	Op    Op
 	Bytes int
-	Own   bool // made by the node, not by a probe
-	Part  bool // continues a call whose delay, IOPS and errors are already decided
+	Own   bool // the call was made by the store under test, not by a probe that verifies a fault
+	// Part is set if the request continues a system call that the kernel has split. The delay, IOPS and errors of that
+	// call are already decided.
+	Part bool
 
-	Name     string // fsync, write, create, unlink, ...: finer than Op; "" for changes of attributes
-	File, To string // paths below the root, if a filter or a watcher needs them; To is the new name of a rename
+	Name string // the call's name, such as fsync, create or unlink; "" for changes of attributes
+	// File is the path below the root, and To is the new path of a rename. They may be empty if no [Filter] or
+	// [Watcher] needs them.
+	File, To string
 
-	exempt Parts // the parts of the volume that do not apply to the call
+	exempt Parts // the baseline speed limits of the [Volume] that do not apply to the call
 }
 
 // Decide returns what happens to the next operation.
@@ -454,7 +459,7 @@ func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 	}
 }
 
-// Take reports whether files may grow by n bytes, and if so deducts them from the free space.
+// Take reports whether files may grow by n bytes, and if so deducts n from the simulated free space.
 func (e *Engine) Take(n int64) bool {
 	for i, x := range e.spaceLimits {
 		if x.freeBytes.Add(-n) < 0 {
@@ -478,7 +483,7 @@ func (e *Engine) Free() int64 {
 	return free
 }
 
-// uniform returns a uniformly distributed number in the open interval (0,1).
+// randomUnitFloat returns a uniformly distributed number in the open interval (0,1).
 func uniform(rd *rand.Rand) float64 { return (float64(rd.Uint64()>>11) + 0.5) / (1 << 53) }
 
 // flipBits flips the given bits of data in place, and returns data. Bit offsets wrap around.

@@ -12,13 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Provision starts or ends provisioning, during which bytes written through a shell's redirection are durable at once.
-// A start script writes a store's configuration that way, seconds before the fault. On a real machine that file would
-// be old, and losing it would blame the store for the script's missing fsync.
+// Provision starts or ends provisioning, the phase in which a node's start script runs. During it, bytes written
+// through a shell's redirection are durable at once. A start script writes a store's configuration that way, seconds
+// before the fault. On a real machine that file would be old, and losing it would blame the store for the script's
+// missing fsync.
 func (s *Server) Provision(on bool) { s.provisioning.Store(on) }
 
-// isLayerProvisioning reports whether a change of a path sets up a container's layer during provisioning. Such a change
-// is durable at once, whichever program makes it.
+// isLayerProvisioning reports whether the path is in a container's writable layer while the node is being provisioned.
+// A change to such a path is durable at once, whichever program makes it.
 func (s *Server) isLayerProvisioning(file string) bool {
 	return s.provisioning.Load() && strings.HasPrefix(file, Layer+"/")
 }
@@ -31,6 +32,6 @@ func (s *Server) isShellWrite(ctx context.Context, flags uint32) bool {
 	if !ok || !s.provisioning.Load() || flags&unix.O_ACCMODE == unix.O_RDONLY {
 		return false
 	}
-	exe, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", caller.Pid)) // empty for a caller outside the node
+	exe, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", caller.Pid)) // exe is empty for a caller outside the node
 	return slices.Contains(shells, path.Base(exe))
 }

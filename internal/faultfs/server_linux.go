@@ -21,26 +21,26 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Options of a mount. The zero value is the default.
+// Options configure a mount. The zero value selects the defaults.
 type Options struct {
 	// Passthrough lets the kernel read and write the backing files itself, at nearly native speed, where it supports
 	// that (Linux 6.9, FUSE_PASSTHROUGH). The choice is made when a file is opened. Rules for read and write do not
 	// apply to files opened that way; rules for all other classes do.
 	Passthrough bool
-	Volume      Volume        // the disk's speed without rules; a non-zero value disables Passthrough
+	Volume      Volume        // the disk's speed without faults; a non-zero value disables Passthrough
 	Log         io.Writer     // destination of warnings; default os.Stderr
 	CacheFor    time.Duration // lifetime of the kernel's name and attribute cache; default 1s
-	Watcher     *Watcher      // counts the node's calls and holds them for triggers; may be nil
+	Watcher     *Watcher      // counts the store's calls, and blocks those that triggers select; may be nil
 	Earlier     Stats         // the last statistics of the previous mount, if a power loss ended it
 
-	// Lean saves CPU time and disk I/O in runs that measure no latency. Nothing is synced to the backing device, so
-	// only the journal decides what a power loss keeps. Requests are served one at a time unless one has to wait. The
-	// kernel caches names, attributes and listings for a long time, so backing files that it has seen must change only
-	// through the mount.
+	// Lean selects low-overhead mode, which saves CPU time and disk I/O in runs that measure no latency. Nothing is
+	// synced to the backing device, so only the journal decides what a power loss keeps. Requests are served one at a
+	// time unless a request has to wait. The kernel caches names, attributes and listings for a long time, so backing
+	// files that it has seen must change only through the mount.
 	Lean bool
 }
 
-const maxWrite = 1 << 20 // bytes in one request; the kernel's limit
+const maxWrite = 1 << 20 // the kernel's limit on the size of one FUSE request
 
 // A Server serves one mount.
 type Server struct {
@@ -60,15 +60,16 @@ type Server struct {
 	tree                fs.InodeEmbedder              // root of the FUSE node tree
 
 	power         sync.RWMutex                  // held for reading while the backing files are used
-	powerOff      bool                          // power was lost; guarded by power
+	powerOff      bool                          // power was lost; guarded by powerMu
 	powerLost     atomic.Bool                   // like powerOff, but readable without the lock; suppresses the log
-	armed         atomic.Bool                   // Arm has created a journal
-	durableEvents atomic.Pointer[atomic.Uint64] // points to journal.durableEvents once the server is armed
-	journal       *journal                      // records what a power loss would discard; nil unless armed; guarded by power
+	armed         atomic.Bool                   // Arm has been called, so unsynced changes are recorded
+	durableEvents atomic.Pointer[atomic.Uint64] // points to journal.durableEvents once Arm has been called
+	// records what a power loss would discard; nil until Arm is called; guarded by powerMu
+	journal *journal
 
-	provisioning atomic.Bool // set by Provision
+	provisioning atomic.Bool // the node's start script is running; set by [Server.Provision]
 
-	ops              [6]counters // indexed by opIndex
+	ops              [6]counters // statistics for each class of operations, indexed by opIndex
 	waiting          atomic.Int64
 	killed, released atomic.Uint64
 	panics           atomic.Uint64
@@ -214,7 +215,9 @@ func (s *Server) mountOptions() *fuse.MountOptions {
 		Logger:                   s.log,
 		PanicHandler: func(v any) fuse.Status {
 			if !s.Lost() {
-				panic(v) // the store would be blamed for the effects of an I/O error that no fault injected
+				// Crash instead of returning EIO. The store would be blamed for the effects of an I/O error that no
+				// fault injected.
+				panic(v)
 			}
 			s.panics.Add(1)
 			return fuse.EIO
@@ -294,8 +297,8 @@ func (s *Server) Stats() Stats {
 	return st
 }
 
-// Arm starts to journal unsynced changes; existing data counts as durable. Each overwrite then costs a read; see
-// [journal].
+// Arm prepares for a simulated power loss: it starts to record unsynced changes. Existing data counts as durable. Each
+// overwrite then costs an extra read; see [journal].
 func (s *Server) Arm(k Keep) error {
 	s.power.Lock()
 	defer s.power.Unlock()
@@ -349,8 +352,8 @@ var errPowerLost = errors.New("slowfs has lost power")
 
 // Lose simulates a power loss: it rolls back unsynced changes in the backing files and fails all later operations. If
 // torn is not negative, everything survives except each file's last write, of which that share survives. If names is
-// set, names in unsynced directories are lost. If zeros is set, files that have grown keep their size.
-// It unmounts; a new mount shows what is left.
+// set, names in unsynced directories are lost. If zeros is set, files that have grown keep their size. Lose also
+// unmounts the file system; a new mount shows what is left.
 func (s *Server) Lose(torn float64, names, zeros bool) (loss Loss, err error) {
 	s.power.Lock()
 	defer s.power.Unlock()
@@ -379,14 +382,14 @@ func (s *Server) Lose(torn float64, names, zeros bool) (loss Loss, err error) {
 	select {
 	case <-s.done:
 	default:
-		close(s.done) // marks the end of the server as expected
+		close(s.done) // tells Wait that the server was stopped on purpose
 	}
 	s.mu.Unlock()
 	// MNT_FORCE aborts the connection, because files that are still open belong to the disk that lost power.
 	return loss, errors.Join(err, unix.Unmount(s.mountPoint, unix.MNT_DETACH|unix.MNT_FORCE))
 }
 
-// Write writes to the log, unless the power is off.
+// Write writes a line to [Options.Log]. After a simulated power loss it discards the line.
 func (s *Server) Write(line []byte) (int, error) {
 	if s.powerLost.Load() {
 		return len(line), nil
@@ -394,7 +397,7 @@ func (s *Server) Write(line []byte) (int, error) {
 	return s.opt.Log.Write(line)
 }
 
-// Lost reports whether power was lost.
+// Lost reports whether the server has simulated a power loss.
 func (s *Server) Lost() bool { return s.powerLost.Load() }
 
 // Unmount unmounts the file system and stops the server. If files are open, the mount is only detached, the server

@@ -8,15 +8,17 @@ import (
 	"time"
 )
 
-// Stats are a server's own counters since it was mounted. They do not replace a meter's independent measurement.
+// Stats are a server's own counters since it was mounted. They do not replace the independent measurement that verifies
+// a fault.
 type Stats struct {
 	Ops         map[Op]OpStats `json:"ops"`
 	Waiting     int64          `json:"waiting"`     // operations that are being delayed now
 	Killed      uint64         `json:"killed"`      // waits ended because the caller was killed
 	Released    uint64         `json:"released"`    // waits ended by Rules.Release or by the release of a trigger
 	Passthrough int64          `json:"passthrough"` // open files whose reads and writes bypass slowfs
-	Panics      uint64         `json:"panics"`      // handlers that failed after a power loss
-	Unsynced    int            `json:"unsynced"`    // files of the node whose last write could be torn
+	Panics      uint64         `json:"panics"`      // request handlers that panicked after a power loss
+	// files of the store whose last write is unsynced, and so could be torn
+	Unsynced int `json:"unsynced"`
 
 	// FilteredOps and FilteredBytes count the operations and bytes that have passed through a limit in [Scoped] rules.
 	FilteredOps   uint64 `json:"filtered_ops,omitempty"`
@@ -25,7 +27,8 @@ type Stats struct {
 
 // OpStats are the counters of one operation class.
 type OpStats struct {
-	N          uint64        `json:"n"`      // operations; during a fault, the parts of one call count once
+	// number of operations; during a fault, a call that the kernel splits counts once
+	N          uint64        `json:"n"`
 	Errors     uint64        `json:"errors"` // injected errors and those of the backing file system
 	Bytes      uint64        `json:"bytes"`  // bytes read or written
 	Delayed    uint64        `json:"delayed"`
@@ -36,20 +39,22 @@ type OpStats struct {
 	Delays     Histogram     `json:"delays,omitempty"`
 	Backings   Histogram     `json:"backings,omitempty"`
 
-	Own     Own           `json:"own,omitzero"`
-	OwnTook time.Duration `json:"own_took_ns,omitzero"` // total latency of the node's operations, pending ones too
+	Own Own `json:"own,omitzero"`
+	// total latency of the store's operations, including those in progress
+	OwnTook time.Duration `json:"own_took_ns,omitzero"`
 
-	OwnTooks Histogram `json:"own_tooks,omitempty"` // latency of the node's completed operations; only for Fsync
+	OwnTooks Histogram `json:"own_tooks,omitempty"` // latencies of the store's completed operations; only for Fsync
 
 	Total Own `json:"total,omitzero"` // Own plus the counts of earlier mounts, from [Options.Earlier]
 }
 
-// Own counts the node's own operations of a class, which shows whether a fault affected the node. It leaves out the
-// operations of probes, whose file names begin with [Probing].
+// Own counts the operations of one class that the store under test has made, which shows whether a fault affected the
+// store. It leaves out the operations of brownout's probes, whose file names begin with [Probing].
 type Own struct {
-	N       uint64 `json:"n"`
-	Held    uint64 `json:"held,omitempty"`     // operations that hung or were delayed
-	Bound   uint64 `json:"bound,omitempty"`    // operations throttled by a limit that the node alone had reached
+	N    uint64 `json:"n"`
+	Held uint64 `json:"held,omitempty"` // operations that hung or were delayed
+	// operations throttled by a limit that the store had reached without the probes
+	Bound   uint64 `json:"bound,omitempty"`
 	Failed  uint64 `json:"failed,omitempty"`   // operations that failed, for any reason
 	NoSpace uint64 `json:"no_space,omitempty"` // failed operations whose cause was a full disk
 	Flipped uint64 `json:"flipped,omitempty"`  // corrupted reads
@@ -63,7 +68,7 @@ func (o Own) Plus(p Own) Own {
 	}
 }
 
-// Probing is the prefix of the names of all probe files.
+// Probing is the name prefix of the files that brownout's probes use to verify a fault.
 const Probing = ".bo-probe"
 
 // A Histogram counts durations in ascending buckets, eight per power of two. Empty buckets are left out.
@@ -109,8 +114,8 @@ func (h Histogram) Quantile(q float64) time.Duration {
 	return h[len(h)-1].Below
 }
 
-// Range of the histogram buckets, as powers of two in nanoseconds. Durations under 1 µs fall into the first bucket, and
-// those over 18 minutes into the last.
+// These constants give the range of the histogram buckets, as powers of two in nanoseconds. Durations under 1 µs fall
+// into the first bucket, and those over 18 minutes into the last.
 const (
 	minExp     = 10
 	maxExp     = 40
@@ -170,7 +175,7 @@ func (a *atomicHistogram) histogram() Histogram {
 	return h
 }
 
-// counters holds the statistics of one class of operations. It is safe for concurrent use.
+// classCounters holds the statistics of one class of operations. It is safe for concurrent use.
 type counters struct {
 	n, errors, bytes     atomic.Uint64
 	delays, backingTimes atomicHistogram
@@ -203,10 +208,11 @@ func (w *stopwatch) total(at time.Duration) time.Duration {
 	return w.sum + time.Duration(w.inProgress)*at
 }
 
-// OwnCounts accumulate [Own]. They are safe for concurrent use.
+// OwnCounts counts the operations of the store under test, from which it produces an [Own]. It is safe for concurrent
+// use.
 type OwnCounts struct{ n, held, bound, failed, noSpace, flipped atomic.Uint64 }
 
-// Begin counts an operation and the decision about it.
+// Begin counts the start of an operation, and whether the decision d delays or throttles it.
 func (c *OwnCounts) Begin(call Call, d Decision) {
 	if !call.Part {
 		c.n.Add(1)

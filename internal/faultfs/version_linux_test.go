@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// losePowerAfterCalls makes some random calls and cuts the power. It returns the version of the durable state and the
-// files that are left.
+// losePowerAfterCalls makes some random calls and simulates a power loss. It returns the journal's count of the times
+// that changes became durable, and the files that are left.
 func losePowerAfterCalls(t *testing.T, seed uint64, calls int, strict bool) (uint64, map[string]string) {
 	dir := t.TempDir()
 	root, err := os.Open(dir)
@@ -64,7 +64,7 @@ func losePowerAfterCalls(t *testing.T, seed uint64, calls int, strict bool) (uin
 	return version, readTree(t, dir)
 }
 
-// A crashtest relies on this: it restarts a store only once for each version of the durable state.
+// The crashtest command relies on this: of the crash points between which nothing became durable, it tests only one.
 func TestPowerLossesAtSameDurableVersionLeaveSameFiles(t *testing.T) {
 	shared := 0
 	for seed := range uint64(12) {

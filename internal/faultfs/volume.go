@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// A Volume is the speed of a disk without faults. [Rules] add to it. A zero field is no limit.
+// A Volume is the baseline speed of a disk without faults. [Rules] add to it. A zero field means no limit.
 type Volume struct {
 	Latency   time.Duration `json:"latency_ns,omitempty"` // added to each fsync and each read
 	IOPS      int64         `json:"iops,omitempty"`
 	Bandwidth int64         `json:"bytes_per_s,omitempty"`
 }
 
-// Parts is a set of the fields of a [Volume].
+// Parts is a bit set that selects some of the speed limits of a [Volume]: latency, IOPS and bandwidth.
 type Parts uint8
 
-// The parts of a volume.
+// Each of these bits stands for the field of [Volume] with the same name.
 const (
 	Latency Parts = 1 << iota
 	IOPS
@@ -25,14 +25,14 @@ const (
 	AllParts = Latency | IOPS | Bandwidth
 )
 
-// Suffix returns the name suffix for a probe file whose operations are subject only to the parts in p. A probe file
-// without a suffix is subject to the latency, and uses none of the node's IOPS and bandwidth.
+// Suffix returns the name suffix for a probe's file whose operations are subject only to the [Volume] limits in p. A
+// probe's file without a suffix is subject to the latency, and uses none of the node's IOPS and bandwidth.
 func (p Parts) Suffix() string { return "+" + string(rune('0'+p)) }
 
-// isNodeFile reports whether a path below the root belongs to the node's programs, not to a probe.
+// isNodeFile reports whether a path below the root belongs to the store under test, not to one of brownout's probes.
 func isNodeFile(path string) bool { return !strings.HasPrefix(path, Probing) }
 
-// exemptVolumeParts returns the parts of the volume that do not apply to a path below the root.
+// exemptVolumeParts returns the speed limits of the [Volume] that do not apply to a path below the root.
 func exemptVolumeParts(path string) Parts {
 	if isNodeFile(path) {
 		return 0

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// Tail is the final part of a wait, which uses the kernel's timer because Go's wakes up to 1.7 ms late (p99). It is
-	// short, since a goroutine in a system call keeps its P until the runtime takes it away.
+	// Tail is the length of the final part of a wait, which uses the kernel's timer because Go's timer wakes up to 1.7
+	// ms late (p99). It is short, since a goroutine in a system call keeps its P until the runtime takes it away.
 	Tail = 2 * time.Millisecond
 	// spinTime is the final part of a delay, which is spent in a busy loop. Even with minimal slack, the kernel's timer
 	// wakes 50 µs late at the median.
@@ -25,8 +25,8 @@ const (
 )
 
 // waitBeforeCall blocks until an operation may begin. It waits for a hang to end, for the operations queued ahead at a
-// limit, and for the operation's own delay. It returns early with EINTR if the caller was killed, and without an error
-// if waits are released.
+// rate limit, and for the operation's own delay. It returns early with EINTR if the caller was killed, and without an
+// error if [Rules.Release] ends the wait.
 func (s *Server) waitBeforeCall(ctx context.Context, call Call, d Decision) syscall.Errno {
 	s.waiting.Add(1)
 	defer s.waiting.Add(-1)
@@ -104,7 +104,7 @@ func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) sysca
 	return 0
 }
 
-// Precise blocks its thread until end, which must be at most [Tail] away.
+// Precise sleeps until end with high precision, and blocks its thread meanwhile. end must be at most [Tail] away.
 func Precise(end time.Time) {
 	// Reduce the timer slack from 50 µs to 1 ns. The thread keeps this setting, which is harmless.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)

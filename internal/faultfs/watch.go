@@ -9,11 +9,11 @@ import (
 	"brownout/internal/clock"
 )
 
-// maxWatched bounds the kinds of call and the files that a [Watcher] remembers.
+// maxWatcherEntries bounds the number of kinds of call, and the number of files, that a [Watcher] remembers.
 const maxWatched = 20_000
 
-// A Watcher counts the calls of a node's programs by kind, and holds those that triggers select. It outlasts mounts.
-// The zero value is ready to use.
+// A Watcher counts the file system calls of a node's programs by [Kind], and blocks the calls that triggers select. One
+// Watcher can serve several mounts in turn. The zero value is ready to use.
 type Watcher struct {
 	mu         sync.Mutex
 	rawClock   clock.Clock // gives the time of [clock.Raw] without its system calls
@@ -36,17 +36,20 @@ type Kind struct {
 	Previous string // name of the previous call on the same file, or "none"
 }
 
-// A Tally counts the calls of one kind.
+// A Tally records how often and when the calls of one [Kind] occurred.
 type Tally struct {
 	Kind
+	// Example is the real path of the file in the first call.
 	Example     string
 	Count       int64
-	First, Last int64     // times of the first and the last call, by [clock.Raw]
-	Again       []int64   // times of up to maxRepeats later calls, at least minRepeatGap apart
-	Durable     [2]uint64 // version of the durable state before and after the first call; 0 if unknown
+	First, Last int64   // times of the first and the last call, by [clock.Raw]
+	Again       []int64 // times of up to maxRepeats later calls, at least minRepeatGapNanos apart
+	// Durable holds the value of a counter before and after the first call. The counter changes whenever more of the
+	// store's changes would survive a power loss. It is 0 if unknown.
+	Durable [2]uint64
 }
 
-// Limits of [Tally.Again]: its length, and the spacing of its entries in nanoseconds.
+// These constants limit the length of [Tally.Again], and the spacing of its entries.
 const (
 	maxRepeats   = 16
 	minRepeatGap = int64(500e6)
@@ -61,12 +64,12 @@ func (t *Tally) add(now int64) {
 	}
 }
 
-// A Trigger selects one call.
+// A Trigger selects the Nth call that matches a filter, so that a fault can be injected while that call is blocked.
 type Trigger struct {
 	Filter
-	Previous string // required [Kind.Previous]; "" matches any
+	Previous string // name of the call that must precede it on the same file; "" matches any
 	Nth      int
-	After    bool // hold the call after it has taken effect
+	After    bool // block the call after it has taken effect, instead of before
 }
 
 // An armedTrigger is the state of a trigger between [Watcher.Arm] and [Watcher.Release].
@@ -105,8 +108,8 @@ func (w *Watcher) Started() {
 	}
 }
 
-// Arm installs a trigger. The call that it selects is passed to fire, and held until [Watcher.Release] or until its
-// caller dies.
+// Arm installs a trigger. The call that the trigger selects is passed to fire, and then blocks until [Watcher.Release]
+// is called or its caller dies.
 func (w *Watcher) Arm(id int, t Trigger, fire func(Call)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -129,7 +132,7 @@ func (w *Watcher) Release(id int) (matched int) {
 	return t.matched
 }
 
-// Tallies returns all kinds of call in the order of their first occurrence.
+// Tallies returns the counts for each [Kind] of call, in the order of their first occurrence.
 func (w *Watcher) Tallies() (all []Tally) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -166,21 +169,23 @@ func (w *Watcher) observe(c Call, thread uint32) (selected []*armedTrigger, firs
 	return selected, first
 }
 
-// setDurable sets [Tally.Durable].
+// setDurableVersions sets [Tally.Durable].
 func (w *Watcher) setDurable(t *Tally, before, after uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	t.Durable = [2]uint64{before, after}
 }
 
-// fireOnce passes the selected call to fire, only for the first of the call's requests.
+// fireOnce passes the selected call to t.fire. If the kernel splits the call into several requests, only the first
+// request is passed.
 func (t *armedTrigger) fireOnce(c Call) {
 	if !t.fired.Swap(true) {
 		t.fire(c)
 	}
 }
 
-// count adds a call to its tally, and returns the name of the call before it on the same file.
+// countCall adds a call to the [Tally] of its kind, and returns the name of the previous call on the same file. It also
+// returns the tally if this is the first call of its kind.
 func (w *Watcher) count(c Call) (previous string, first *Tally) {
 	if w.kinds == nil {
 		w.files = map[string]*watchedFile{}

@@ -7,9 +7,9 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// handleCall performs a call, and holds it before or afterwards if a trigger selects it. Triggers see only the node's
-// threads: the kernel gives no thread ID for callers outside the node's PID namespace, or when it writes back a shared
-// mapping by itself.
+// handleCall performs a call, and blocks it before or afterwards if a [Trigger] selects it. Triggers see only the
+// node's threads: the kernel gives no thread ID for callers outside the node's PID namespace, or when it writes back a
+// shared mapping by itself.
 func (s *Server) handleCall(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) syscall.Errno {
 	w := s.opt.Watcher
 	caller, ok := fuse.FromContext(ctx)
@@ -33,7 +33,8 @@ func (s *Server) handleCall(ctx context.Context, call Call, f func(Decision) (in
 	}
 	errno := s.perform(ctx, call, f)
 	for _, t := range selected {
-		// The kernel splits an unaligned write, which has taken effect only after its last request.
+		// The kernel splits an unaligned write into several requests. The write has taken effect only after the last
+		// request.
 		written := int(t.written.Add(int64(call.Bytes)))
 		if t.After && (call.Op != Write || errno != 0 || written >= currentWriteSize(int(caller.Pid))) {
 			t.fireOnce(call)
@@ -52,7 +53,7 @@ func (s *Server) durableVersion() uint64 {
 	return 0
 }
 
-// hold waits for the release of a trigger, and returns false if the caller was killed.
+// waitForTriggerRelease blocks until the trigger is released. It returns false if the caller was killed.
 func (s *Server) hold(caller *fuse.Caller, t *armedTrigger) bool {
 	w := waiter{s: s, ctx: interruptedContext(caller), release: t.release}
 	return w.waitUntil(farFuture(), nil) == 0 && !callerKilled(w.ctx)
