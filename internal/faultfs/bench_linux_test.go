@@ -41,7 +41,7 @@ func BenchmarkIdle(b *testing.B) {
 				}
 			}
 			sortAll(all)
-			reportIdle(b, all)
+			reportOverheadMetrics(b, all)
 		})
 	}
 }
@@ -74,12 +74,12 @@ func BenchmarkIdleByTurns(b *testing.B) {
 		}
 	}
 	sortAll(all)
-	reportIdle(b, all)
+	reportOverheadMetrics(b, all)
 }
 
 // reportOverheadMetrics reports the median latencies and their ratios. all holds the sorted latencies of the native
 // file system, of slowfs, and of slowfs with passthrough.
-func reportIdle(b *testing.B, all [][]time.Duration) {
+func reportOverheadMetrics(b *testing.B, all [][]time.Duration) {
 	b.ReportMetric(0, "ns/op")
 	for i, what := range []string{"native", "slowfs", "passthrough"} {
 		b.ReportMetric(float64(median(all[i]).Microseconds()), what+"-p50-us")
@@ -101,7 +101,7 @@ func BenchmarkAccuracy(b *testing.B) {
 			n := max(10, min(300, int(time.Second/want)))
 			var all, base []time.Duration
 			for range b.N {
-				m.heal()
+				m.clearRules()
 				for range min(n, 50) {
 					time.Sleep(want)
 					base = append(base, timeCalls(b, 1, sync)...)
@@ -131,7 +131,7 @@ func BenchmarkRecovery(b *testing.B) {
 			for i := range 1000 {
 				createFile(b, filepath.Join(dir, fmt.Sprint(i))).Close()
 			}
-			before := m.roundTrip(request{Arm: true}).CPU
+			before := m.roundTrip(serverRequest{Arm: true}).CPU
 			for b.Loop() {
 				m.losePower(-1)
 				for pass := range 3 {
@@ -149,7 +149,7 @@ func BenchmarkRecovery(b *testing.B) {
 					})
 				}
 			}
-			b.ReportMetric((m.roundTrip(request{}).CPU-before).Seconds()*1e3/float64(b.N), "server-cpu-ms")
+			b.ReportMetric((m.roundTrip(serverRequest{}).CPU-before).Seconds()*1e3/float64(b.N), "server-cpu-ms")
 		})
 	}
 }

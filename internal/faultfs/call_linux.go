@@ -25,9 +25,9 @@ type syscallID struct {
 // newCall returns the Call for a read or write request. It sets [Call.Part] if the request continues the calling
 // thread's previous system call. That takes a read of /proc, so it is done only if a fault rule or a [Watcher] needs
 // it.
-func (h *file) newCall(ctx context.Context, op Op, bytes int) Call {
-	s := h.n.s
-	c := Call{Op: op, Name: string(op), File: s.pathOf(h.n), Bytes: bytes, Own: h.nodeOwned, exempt: h.exempt}
+func (h *fileHandle) newCall(ctx context.Context, op Op, bytes int) Call {
+	s := h.node.server
+	c := Call{Op: op, Name: string(op), File: s.pathOf(h.node), Bytes: bytes, Own: h.nodeOwned, exemptParts: h.exemptParts}
 	caller, ok := fuse.FromContext(ctx)
 	hasRule := s.engine.Load().Touches(op)
 	if !ok || caller.Pid == 0 || (!hasRule && s.opt.Watcher == nil) {
@@ -38,25 +38,25 @@ func (h *file) newCall(ctx context.Context, op Op, bytes int) Call {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !ok {
-		delete(h.calls, caller.Pid)
+		delete(h.lastSyscalls, caller.Pid)
 		return c
 	}
 	id := syscallID{op, done}
-	c.Part = h.calls[caller.Pid] == id
+	c.Part = h.lastSyscalls[caller.Pid] == id
 	if c.Part {
 		return c
 	}
-	if h.calls == nil {
-		h.calls = map[uint32]syscallID{}
+	if h.lastSyscalls == nil {
+		h.lastSyscalls = map[uint32]syscallID{}
 	}
-	h.calls[caller.Pid] = id
+	h.lastSyscalls[caller.Pid] = id
 	return c
 }
 
 // endCall records that the calling thread's system call has ended, so that its next request counts as a new call. This
 // is needed for msync, which the kernel does not count as a write but ends with an fsync request. The writes of an
 // msync may have used any handle of the file.
-func (n *node) endCall(ctx context.Context) {
+func (n *fuseNode) endCall(ctx context.Context) {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok {
 		return
@@ -65,7 +65,7 @@ func (n *node) endCall(ctx context.Context) {
 	defer n.mu.Unlock()
 	for _, h := range n.openFiles {
 		h.mu.Lock()
-		delete(h.calls, caller.Pid)
+		delete(h.lastSyscalls, caller.Pid)
 		h.mu.Unlock()
 	}
 }
@@ -94,7 +94,7 @@ func readProcSyscall(tid int, timeout time.Duration, pause func()) string {
 // currentWriteSize returns the size in bytes of the write call that a thread is in, or 0 if it is unknown.
 func currentWriteSize(tid int) (size int) {
 	var nr, fd, data, count int
-	text := readProcSyscall(tid, time.Second, func() { Precise(time.Now().Add(2 * spinTime)) })
+	text := readProcSyscall(tid, time.Second, func() { Precise(time.Now().Add(2 * busyWaitTime)) })
 	if _, err := fmt.Sscanf(text, "%d %v %v %v", &nr, &fd, &data, &count); err != nil {
 		return 0
 	}

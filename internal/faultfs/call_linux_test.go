@@ -9,7 +9,7 @@ import (
 )
 
 // A read or write that the kernel splits into many requests is delayed once. The next read or write is delayed again.
-func TestCallSplitIntoRequestsIsDelayedOnce(t *testing.T) {
+func TestSyscallSplitIntoFUSERequestsIsDelayedOnce(t *testing.T) {
 	m := newTestMount(t, "")
 	const delay, mib = 100 * time.Millisecond, 1 << 20
 	f := createFile(t, m.path("f"))
@@ -61,7 +61,7 @@ func TestCallSplitIntoRequestsIsDelayedOnce(t *testing.T) {
 		err := tt.do()
 		took := time.Since(begin)
 		now := m.stats().Ops[tt.op]
-		m.heal()
+		m.clearRules()
 		if err != nil {
 			t.Fatalf("%s: %v", tt.name, err)
 		}

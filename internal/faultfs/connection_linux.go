@@ -35,13 +35,13 @@ type connection struct {
 	// preferSingleListener makes the connection keep one listener, and start another only when a request has to wait. A
 	// second listener would be woken for the request after each close(2), because the kernel sends the release request
 	// in the background.
-	serial bool
+	preferSingleListener bool
 
-	yieldAfter atomic.Int64 // nanoseconds that a listener may run before it yields to other goroutines
-	mu         sync.Mutex   // guards the fields below; see updateAndTuneSysmon
-	listeners  int
-	hasRules   bool   // the server has active rules
-	wakeSysmon func() // wakes the runtime's monitor thread (sysmon); nil unless it is dozing
+	yieldAfterNanos atomic.Int64 // nanoseconds that a listener may run before it yields to other goroutines
+	mu              sync.Mutex   // guards the fields below; see updateAndTuneSysmon
+	listenerCount   int
+	hasRules        bool   // the server has active rules
+	wakeSysmon      func() // wakes the runtime's monitor thread (sysmon); nil unless it is dozing
 }
 
 const (
@@ -68,22 +68,22 @@ func (c *connection) updateAndTuneSysmon(change func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change()
-	switch idle := !c.hasRules && c.listeners > 0 && c.listeners <= maxIdleListeners; {
+	switch idle := !c.hasRules && c.listenerCount > 0 && c.listenerCount <= maxIdleListeners; {
 	case idle && c.wakeSysmon == nil:
 		c.wakeSysmon = sysmon.Doze()
-		c.yieldAfter.Store(int64(sysmon.Dozing / 2))
+		c.yieldAfterNanos.Store(int64(sysmon.Dozing / 2))
 	case !idle && c.wakeSysmon != nil:
 		c.wakeSysmon()
 		c.wakeSysmon = nil
 		fallthrough
 	case !idle:
-		c.yieldAfter.Store(int64(yieldInterval))
+		c.yieldAfterNanos.Store(int64(yieldInterval))
 	}
 }
 
 // newConnection takes over a FUSE connection whose first request the server s has already answered. tree and opt must
 // be the values with which s was created.
-func connect(fd int, s *fuse.Server, tree fuse.RawFileSystem, opt *fuse.MountOptions) (*connection, error) {
+func newConnection(fd int, s *fuse.Server, tree fuse.RawFileSystem, opt *fuse.MountOptions) (*connection, error) {
 	c := &connection{fd: fd, protocol: fuse.NewProtocolServer(tree, opt), log: opt.Logger, ended: make(chan struct{})}
 	c.markEnded = sync.OnceFunc(func() { close(c.ended) })
 	first := s.KernelSettings()
@@ -105,7 +105,7 @@ func (c *connection) serve() {
 	}
 	defer sysmon.Relax()()
 	c.startListener()
-	if c.serial {
+	if c.preferSingleListener {
 		c.ensureIdleListenerPeriodically()
 	}
 	c.goroutines.Wait()
@@ -136,7 +136,7 @@ func (c *connection) ensureIdleListenerPeriodically() {
 
 // tryMarkIdle counts a listener as idle again. It returns false if enough listeners are idle already.
 func (c *connection) tryMarkIdle() bool {
-	if c.serial {
+	if c.preferSingleListener {
 		return c.idleListeners.CompareAndSwap(0, 1)
 	}
 	if c.idleListeners.Add(1) > maxIdleListeners {
@@ -148,11 +148,11 @@ func (c *connection) tryMarkIdle() bool {
 
 func (c *connection) startListener() {
 	c.idleListeners.Add(1)
-	c.updateAndTuneSysmon(func() { c.listeners++ })
+	c.updateAndTuneSysmon(func() { c.listenerCount++ })
 	c.goroutines.Go(func() {
-		defer c.updateAndTuneSysmon(func() { c.listeners-- })
-		l := listener{connection: c, buffer: buffers.Get().(*buffer), lastYield: time.Now()}
-		defer buffers.Put(l.buffer)
+		defer c.updateAndTuneSysmon(func() { c.listenerCount-- })
+		l := listener{connection: c, requestBuffer: requestBufferPool.Get().(*requestBuffer), lastYield: time.Now()}
+		defer requestBufferPool.Put(l.requestBuffer)
 		if err := l.run(); err != nil { // the other listeners keep serving
 			c.idleListeners.Add(-1)
 			c.log.Print(err)
@@ -161,15 +161,15 @@ func (c *connection) startListener() {
 }
 
 // A requestBuffer holds a FUSE request followed by its reply. At most one of the two is large.
-type buffer [maxWrite + 8192]byte
+type requestBuffer [maxWriteBytes + 8192]byte
 
 // requestBufferPool is shared by all mounts, so that the remount after a power loss reuses the buffers.
-var buffers = sync.Pool{New: func() any { return new(buffer) }}
+var requestBufferPool = sync.Pool{New: func() any { return new(requestBuffer) }}
 
 // A listener is a goroutine that reads and handles FUSE requests.
 type listener struct {
 	*connection
-	*buffer
+	*requestBuffer
 	epollFD   int       // the listener's own epoll instance
 	lastYield time.Time // when the listener last yielded to other goroutines
 }
@@ -200,7 +200,7 @@ func (l *listener) run() (err error) {
 		default:
 			return fmt.Errorf("read a request: %w", errno)
 		}
-		if l.idleListeners.Add(-1) == 0 && !l.serial {
+		if l.idleListeners.Add(-1) == 0 && !l.preferSingleListener {
 			l.startListener()
 		}
 		l.handleRequest(n)
@@ -212,7 +212,7 @@ func (l *listener) run() (err error) {
 
 // readRequest waits for a request and reads it into the listener's buffer.
 func (l *listener) readRequest() (bytes int, errno syscall.Errno) {
-	if time.Since(l.lastYield) > time.Duration(l.yieldAfter.Load()) {
+	if time.Since(l.lastYield) > time.Duration(l.yieldAfterNanos.Load()) {
 		runtime.Gosched()
 		l.lastYield = time.Now()
 	}
@@ -232,15 +232,15 @@ func (l *listener) readRequest() (bytes int, errno syscall.Errno) {
 			return 0, errno
 		}
 	}
-	n, _, errno := unix.RawSyscall(unix.SYS_READ, uintptr(l.fd), uintptr(unsafe.Pointer(&l.buffer[0])),
-		uintptr(len(l.buffer)))
+	n, _, errno := unix.RawSyscall(unix.SYS_READ, uintptr(l.fd), uintptr(unsafe.Pointer(&l.requestBuffer[0])),
+		uintptr(len(l.requestBuffer)))
 	return int(n), errno
 }
 
 // handleRequest handles the request of the given size in the listener's buffer, and writes the reply.
 func (l *listener) handleRequest(size int) {
-	in := l.buffer[:size]
-	out := l.buffer[(size+7)&^7:]
+	in := l.requestBuffer[:size]
+	out := l.requestBuffer[(size+7)&^7:]
 	n, status := l.protocol.HandleRequest([][]byte{in}, [][]byte{out})
 	if !status.Ok() { // go-fuse could not parse the request and built no reply, so its caller would hang
 		header := (*fuse.OutHeader)(unsafe.Pointer(&out[0]))

@@ -8,12 +8,12 @@ import (
 )
 
 // A listener that waits in a raw system call must not keep the runtime from stopping the world.
-func TestRawPollDoesNotBlockGarbageCollection(t *testing.T) {
+func TestWaitingForFUSERequestsDoesNotBlockGarbageCollection(t *testing.T) {
 	m := newTestMount(t, "")
 	f := createFile(t, m.path("f"))
 	collect := func(int) error {
 		_, err := f.WriteAt([]byte{1}, 0) // after this request, a listener waits in a raw system call
-		m.send(request{Collect: true})
+		m.send(serverRequest{Collect: true})
 		return err
 	}
 	for end := time.Now().Add(time.Minute); timeCalls(t, 1, collect)[0] >= rawPollTimeout; {
@@ -24,7 +24,7 @@ func TestRawPollDoesNotBlockGarbageCollection(t *testing.T) {
 }
 
 // Each request wakes exactly one listener. If that wake-up were lost, the caller would wait forever.
-func TestConcurrentRequestsAreAllServed(t *testing.T) { runOnOrdinaryAndLean(t, checkRequestsServed) }
+func TestConcurrentRequestsAreAllServed(t *testing.T) { runInBothServerModes(t, checkRequestsServed) }
 
 func checkRequestsServed(t *testing.T, m *testMount) {
 	const callers, writesPerCaller = 3 * maxIdleListeners, 300

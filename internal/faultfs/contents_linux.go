@@ -23,16 +23,16 @@ type dirtyFile struct {
 	fd     int // the backing file, open for reading and writing
 	closed bool
 	// generations holds the file's unsynced changes, oldest first.
-	gens []*generation
-	last *lastWrite // the last write, which a power loss can tear; nil if it is durable
+	generations []*generation
+	lastWrite   *writeRecord // the last write, which a power loss can tear; nil if it is durable
 }
 
 // A generation is a series of changes to a file that become durable together. It ends when an fsync begins, or after
 // [writeBackInterval].
 type generation struct {
-	began        time.Duration
-	size         int64 // size of the file before the generation's first change
-	images       []beforeImage
+	startTime    time.Duration
+	sizeBefore   int64 // size of the file before the generation's first change
+	beforeImages []beforeImage
 	sealed       bool // an fsync has begun that covers the generation, so it takes no more changes
 	allocChanged bool // the file's size or blocks changed, so even an fdatasync commits the journal
 }
@@ -82,16 +82,16 @@ func readImage(fd int, off, end int64) (beforeImage, error) {
 	return m, err
 }
 
-// A lastWrite records the latest write to a file, so that a power loss can tear it.
-type lastWrite struct {
-	gen      *generation
-	off, end int64
-	before   []byte // the overwritten bytes, from off up to end or the former end of the file
-	size     int64  // size of the file without this write
+// A writeRecord records the latest write to a file, so that a power loss can tear it.
+type writeRecord struct {
+	gen              *generation
+	off, end         int64
+	overwritten      []byte // the overwritten bytes, from off up to end or the former end of the file
+	sizeWithoutWrite int64  // size of the file without this write
 }
 
 // A contentChange describes a modification of a file's bytes from off to end, and perhaps of its size.
-type change struct {
+type contentChange struct {
 	ino       uint64
 	path      string // a path by which the file can be opened
 	nodeOwned bool
@@ -107,7 +107,7 @@ const (
 
 // applyChange saves the bytes that c will overwrite, and calls f to make the change. For a write, f returns how many
 // bytes it wrote.
-func (j *journal) applyChange(c change, f func() (int, error)) (int, error) {
+func (j *journal) applyChange(c contentChange, f func() (int, error)) (int, error) {
 	j.expireIfDue()
 	u, err := j.lockFile(c)
 	if err != nil {
@@ -116,7 +116,7 @@ func (j *journal) applyChange(c change, f func() (int, error)) (int, error) {
 	defer u.mu.Unlock()
 	if c.durable {
 		j.durableEvents.Add(1)
-		j.dropGenerations(u, len(u.gens))
+		j.dropGenerations(u, len(u.generations))
 		return f()
 	}
 	var st unix.Stat_t
@@ -135,15 +135,15 @@ func (j *journal) applyChange(c change, f func() (int, error)) (int, error) {
 	}
 	g := u.currentGeneration(time.Since(j.epoch), st.Size)
 	g.allocChanged = g.allocChanged || !c.isWrite || c.end > st.Size
-	held, err := g.save(u.fd, c.off, min(c.end, st.Size, g.size))
-	j.imageBytes.Add(held)
+	copied, err := g.saveBeforeImages(u.fd, c.off, min(c.end, st.Size, g.sizeBefore))
+	j.imageBytes.Add(copied)
 	switch {
 	case err != nil:
 		return 0, err
 	case !j.tracksTornWrites:
 		return f()
 	case !c.isWrite:
-		return u.resize(c, f)
+		return u.applyResize(c, f)
 	}
 	before := make([]byte, max(min(c.end, st.Size)-c.off, 0))
 	if _, err := readFull(u.fd, before, c.off); err != nil {
@@ -151,13 +151,13 @@ func (j *journal) applyChange(c change, f func() (int, error)) (int, error) {
 	}
 	n, err := f()
 	if n > 0 {
-		u.last = &lastWrite{gen: g, off: c.off, end: c.off + int64(n), before: before, size: st.Size}
+		u.lastWrite = &writeRecord{gen: g, off: c.off, end: c.off + int64(n), overwritten: before, sizeWithoutWrite: st.Size}
 	}
 	return n, err
 }
 
 // lockFile returns the locked record of the file that c changes, and creates the record if there is none.
-func (j *journal) lockFile(c change) (*dirtyFile, error) {
+func (j *journal) lockFile(c contentChange) (*dirtyFile, error) {
 	for {
 		j.mu.Lock()
 		u := j.files[c.ino]
@@ -180,8 +180,8 @@ func (j *journal) lockFile(c change) (*dirtyFile, error) {
 }
 
 // releaseFile closes and removes the record of a file. The caller holds j.mu and u.mu.
-func (j *journal) release(ino uint64, u *dirtyFile) {
-	j.dropGenerations(u, len(u.gens))
+func (j *journal) releaseFile(ino uint64, u *dirtyFile) {
+	j.dropGenerations(u, len(u.generations))
 	u.closed = true
 	unix.Close(u.fd)
 	delete(j.files, ino)
@@ -189,18 +189,18 @@ func (j *journal) release(ino uint64, u *dirtyFile) {
 
 // writeBack makes a file durable and returns how many bytes of before-images that frees. The caller holds u.mu.
 func (j *journal) writeBack(u *dirtyFile) (freed int64, err error) {
-	if len(u.gens) == 0 {
+	if len(u.generations) == 0 {
 		return 0, nil
 	}
-	if err := j.flush(u); err != nil {
+	if err := j.syncBackingFile(u); err != nil {
 		return 0, err
 	}
-	return j.dropGenerations(u, len(u.gens)), nil
+	return j.dropGenerations(u, len(u.generations)), nil
 }
 
 // syncBackingFile calls fdatasync on a backing file, unless [Options.Lean] has turned off real syncs.
-func (j *journal) flush(u *dirtyFile) error {
-	if j.lean {
+func (j *journal) syncBackingFile(u *dirtyFile) error {
+	if j.skipBackingSync {
 		return nil
 	}
 	return unix.Fdatasync(u.fd)
@@ -209,19 +209,19 @@ func (j *journal) flush(u *dirtyFile) error {
 // dropGenerations discards the undo data of a file's oldest n generations of changes, so that a power loss keeps those
 // changes. It returns the number of bytes freed. The caller holds u.mu.
 func (j *journal) dropGenerations(u *dirtyFile, n int) (freed int64) {
-	for _, g := range u.gens[:n] {
-		for _, m := range g.images {
+	for _, g := range u.generations[:n] {
+		for _, m := range g.beforeImages {
 			freed += int64(len(m.data))
 		}
-		if u.last != nil && u.last.gen == g {
-			u.last = nil
+		if u.lastWrite != nil && u.lastWrite.gen == g {
+			u.lastWrite = nil
 		}
 	}
 	if u.nodeOwned && n > 0 {
 		j.durableEvents.Add(1)
 	}
 	j.imageBytes.Add(-freed)
-	u.gens = slices.Delete(u.gens, 0, n)
+	u.generations = slices.Delete(u.generations, 0, n)
 	return freed
 }
 
@@ -232,7 +232,7 @@ func (j *journal) countTearableFiles() (n int) {
 	defer j.mu.Unlock()
 	for _, u := range j.files {
 		u.mu.Lock()
-		if u.nodeOwned && u.last != nil {
+		if u.nodeOwned && u.lastWrite != nil {
 			n++
 		}
 		u.mu.Unlock()
@@ -242,21 +242,21 @@ func (j *journal) countTearableFiles() (n int) {
 
 // currentGeneration returns the generation that a new change belongs to, and starts a generation if necessary.
 func (u *dirtyFile) currentGeneration(now time.Duration, size int64) *generation {
-	n := len(u.gens)
+	n := len(u.generations)
 	// The changes to a probe's file never become durable with time, so only an fsync ends their generation.
-	if n == 0 || u.gens[n-1].sealed || (u.nodeOwned && now-u.gens[n-1].began >= writeBackInterval) {
-		u.gens = append(u.gens, &generation{began: now, size: size})
+	if n == 0 || u.generations[n-1].sealed || (u.nodeOwned && now-u.generations[n-1].startTime >= writeBackInterval) {
+		u.generations = append(u.generations, &generation{startTime: now, sizeBefore: size})
 	}
-	return u.gens[len(u.gens)-1]
+	return u.generations[len(u.generations)-1]
 }
 
 // sealGenerations closes the file's generations to further changes when an fsync begins. It returns the newest
 // generation, or nil if the file is durable. allocated reports whether any generation changed the file's size or
 // blocks.
-func (u *dirtyFile) seal() (newest *generation, allocated bool) {
+func (u *dirtyFile) sealGenerations() (newest *generation, allocated bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for _, g := range u.gens {
+	for _, g := range u.generations {
 		g.sealed, newest, allocated = true, g, allocated || g.allocChanged
 	}
 	return newest, allocated
@@ -271,15 +271,15 @@ func (u *dirtyFile) isUnlinked() bool {
 // applyResize calls f to truncate the file or allocate space in it, and updates the record of the last write. Such a
 // change survives a torn write. The last write can therefore still be torn only if f leaves its bytes alone, and
 // tearing it must not shrink the file below the new size.
-func (u *dirtyFile) resize(c change, f func() (int, error)) (int, error) {
+func (u *dirtyFile) applyResize(c contentChange, f func() (int, error)) (int, error) {
 	n, err := f()
 	var st unix.Stat_t
-	switch w := u.last; {
+	switch w := u.lastWrite; {
 	case w == nil || err != nil:
 	case c.off < w.end && c.end > w.off, unix.Fstat(u.fd, &st) != nil, st.Size < w.end:
-		u.last = nil
+		u.lastWrite = nil
 	default:
-		w.size = st.Size
+		w.sizeWithoutWrite = st.Size
 	}
 	return n, err
 }
@@ -290,39 +290,39 @@ func (u *dirtyFile) undoAll() (lost int64, err error) {
 	if err := unix.Fstat(u.fd, &st); err != nil {
 		return 0, err
 	}
-	for _, g := range slices.Backward(u.gens) {
-		if err := unix.Ftruncate(u.fd, g.size); err != nil {
+	for _, g := range slices.Backward(u.generations) {
+		if err := unix.Ftruncate(u.fd, g.sizeBefore); err != nil {
 			return lost, err
 		}
-		for _, m := range g.images {
+		for _, m := range g.beforeImages {
 			if err := m.restore(u.fd); err != nil {
 				return lost, err
 			}
 			lost += m.end - m.off
 		}
 	}
-	return lost + max(st.Size-u.gens[0].size, 0), nil
+	return lost + max(st.Size-u.generations[0].sizeBefore, 0), nil
 }
 
 // tearLastWrite rolls back the end of the last write, and returns the number of bytes lost. The given share of the
 // write survives, rounded down to a sector boundary.
-func (u *dirtyFile) tear(share float64) (lost int64, err error) {
-	w := u.last
+func (u *dirtyFile) tearLastWrite(share float64) (lost int64, err error) {
+	w := u.lastWrite
 	cut := max((w.off+int64(share*float64(w.end-w.off)))/sectorSize*sectorSize, w.off)
-	size := w.size
+	size := w.sizeWithoutWrite
 	if cut > w.off {
 		size = max(size, cut)
 	}
 	old := make([]byte, w.end-w.off) // bytes past the file's former end stay zero
-	copy(old, w.before)
+	copy(old, w.overwritten)
 	return w.end - cut, errors.Join(writeFull(u.fd, old[cut-w.off:], cut), unix.Ftruncate(u.fd, size))
 }
 
 // saveBeforeImages copies those parts of the file range from off to end that the generation has not saved yet. It
 // returns the number of bytes that it copied into memory.
-func (g *generation) save(fd int, off, end int64) (held int64, err error) {
+func (g *generation) saveBeforeImages(fd int, off, end int64) (copied int64, err error) {
 	for off < end {
-		i, _ := slices.BinarySearchFunc(g.images, off, func(m beforeImage, off int64) int {
+		i, _ := slices.BinarySearchFunc(g.beforeImages, off, func(m beforeImage, off int64) int {
 			if m.end <= off {
 				return -1
 			}
@@ -330,23 +330,23 @@ func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 		})
 		// images[i] is the first image that ends after off.
 		to := end
-		if i < len(g.images) {
-			if g.images[i].off <= off {
-				off = g.images[i].end
+		if i < len(g.beforeImages) {
+			if g.beforeImages[i].off <= off {
+				off = g.beforeImages[i].end
 				continue
 			}
-			to = min(end, g.images[i].off)
+			to = min(end, g.beforeImages[i].off)
 		}
 		m, err := readImage(fd, off, to)
 		if err != nil {
-			return held, err
+			return copied, err
 		}
 		g.allocChanged = g.allocChanged || m.data == nil || hasHole(m.data, off)
-		g.images = slices.Insert(g.images, i, m)
-		held += int64(len(m.data))
+		g.beforeImages = slices.Insert(g.beforeImages, i, m)
+		copied += int64(len(m.data))
 		off = m.end
 	}
-	return held, nil
+	return copied, nil
 }
 
 // hasHole reports whether data, which starts at the file offset off, has only zeros in one of its blocks. Such a block

@@ -21,8 +21,8 @@ import (
 )
 
 var (
-	powerSeeds = flag.Uint64("power.seeds", 30, "number of random sequences in TestPowerLossAgainstAKernel")
-	powerFS    = flag.String("power.fs", "ext4", "file system to compare slowfs with: ext4 or xfs")
+	powerLossSeedsFlag = flag.Uint64("power.seeds", 30, "number of random sequences in TestPowerLossAgainstAKernel")
+	kernelFSFlag       = flag.String("power.fs", "ext4", "file system to compare slowfs with: ext4 or xfs")
 )
 
 // TestPowerLossAgainstAKernel makes the same random calls on slowfs, with its default and its strict durability model,
@@ -30,21 +30,21 @@ var (
 // durable must survive. The default model must leave exactly what the manual's fault reference describes. It must roll
 // back no name that the kernel keeps, except after an fsync of an unchanged directory, which does not commit on xfs.
 func TestPowerLossAgainstAKernel(t *testing.T) {
-	kernel := mountKernelFS(t, *powerFS)
+	kernel := mountKernelFS(t, *kernelFSFlag)
 	// The strict model is tested with Options.Lean, because crash searches, which set that option, are its main users.
 	ordered, strict := newTestMount(t, ""), newTestMount(t, "lean")
-	ordered.send(request{Arm: true})
-	strict.send(request{Arm: true, Names: true})
+	ordered.send(serverRequest{Arm: true})
+	strict.send(serverRequest{Arm: true, Names: true})
 	var same, more, less, lostNames, strictOnly int
-	for seed := range *powerSeeds {
+	for seed := range *powerLossSeedsFlag {
 		dir := fmt.Sprint("s", seed)
-		fail := func(m *model, format string, a ...any) {
+		fail := func(m *referenceModel, format string, a ...any) {
 			t.Helper()
 			t.Fatalf("seed %d: %s\nafter %s", seed, fmt.Sprintf(format, a...), m)
 		}
-		check := func(on string, m *model) map[string]object {
+		check := func(on string, m *referenceModel) map[string]survivingFile {
 			t.Helper()
-			left := readObjects(t, m.dir)
+			left := readSurvivingFiles(t, m.dir)
 			if err := m.checkPOSIXGuarantees(left, "", m.history[0][""]); err != nil {
 				fail(m, "%s broke POSIX: %v", on, err)
 			}
@@ -52,7 +52,7 @@ func TestPowerLossAgainstAKernel(t *testing.T) {
 			return left
 		}
 
-		m := newModel(t, seed, ordered.path(dir), func() { ordered.send(request{Syncfs: true}) })
+		m := newReferenceModel(t, seed, ordered.path(dir), func() { ordered.send(serverRequest{Syncfs: true}) })
 		lostNames += ordered.losePower(-1).Names
 		left := check("the default model", m)
 		want := m.history[m.committedIndex]
@@ -66,50 +66,50 @@ func TestPowerLossAgainstAKernel(t *testing.T) {
 			}
 		}
 
-		m = newModel(t, seed, strict.path(dir), func() { strict.send(request{Syncfs: true}) })
-		loss := strict.roundTrip(request{Lose: true, Torn: -1, Names: true}).Loss
+		m = newReferenceModel(t, seed, strict.path(dir), func() { strict.send(serverRequest{Syncfs: true}) })
+		loss := strict.roundTrip(serverRequest{Lose: true, Torn: -1, Names: true}).Loss
 		strictOnly += len(loss.StrictOnly)
 		if left = check("the strict model", m); len(loss.StrictOnly) == 0 && !want.matches(left) {
 			fail(m, "the strict model left other names than the default model, and did not report them")
 		}
 
-		m = newModel(t, seed, filepath.Join(kernel.mountPoint, dir), kernel.syncfs)
+		m = newReferenceModel(t, seed, filepath.Join(kernel.mountPoint, dir), kernel.syncfs)
 		kernel.losePower()
-		left = check(*powerFS, m)
-		isLeft := func(n snapshot) bool { return n.matches(left) }
+		left = check(*kernelFSFlag, m)
+		isLeft := func(n treeSnapshot) bool { return n.matches(left) }
 		switch {
 		case isLeft(want):
 			same++
 		case slices.ContainsFunc(m.history[:m.committedIndex], isLeft):
 			less++
-		case *powerFS == "ext4" && m.dirSyncIndex > m.committedIndex && isLeft(m.history[m.dirSyncIndex]):
+		case *kernelFSFlag == "ext4" && m.dirSyncIndex > m.committedIndex && isLeft(m.history[m.dirSyncIndex]):
 			more++
 		default:
-			fail(m, "%s kept names that the default model takes back: %v", *powerFS, slices.Sorted(maps.Keys(left)))
+			fail(m, "%s kept names that the default model takes back: %v", *kernelFSFlag, slices.Sorted(maps.Keys(left)))
 		}
 	}
 	t.Logf("%s left the same names as the default model %d times, later ones %d times, earlier ones %d times",
-		*powerFS, same, more, less)
+		*kernelFSFlag, same, more, less)
 	if lostNames == 0 || strictOnly == 0 {
 		t.Errorf("the default model lost %d names, the strict one %d more: too few to test", lostNames, strictOnly)
 	}
 }
 
 // A survivingFile is the file, directory or symbolic link found at a path after a power loss.
-type object struct {
+type survivingFile struct {
 	dir  bool
 	link string
 	data []byte
 }
 
-func readObjects(t *testing.T, root string) map[string]object {
+func readSurvivingFiles(t *testing.T, root string) map[string]survivingFile {
 	t.Helper()
-	all := map[string]object{}
+	all := map[string]survivingFile{}
 	if err := filepath.WalkDir(root, func(p string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		o := object{dir: e.IsDir()}
+		o := survivingFile{dir: e.IsDir()}
 		if e.Type() == fs.ModeSymlink {
 			o.link, err = os.Readlink(p)
 		} else if !o.dir {
@@ -123,13 +123,13 @@ func readObjects(t *testing.T, root string) map[string]object {
 	return all
 }
 
-func (n snapshot) matches(left map[string]object) bool {
-	return maps.EqualFunc(n, left, func(in *inode, o object) bool { return in.dir == o.dir && in.link == o.link })
+func (n treeSnapshot) matches(left map[string]survivingFile) bool {
+	return maps.EqualFunc(n, left, func(in *modelInode, o survivingFile) bool { return in.dir == o.dir && in.link == o.link })
 }
 
 // checkPOSIXGuarantees returns an error unless the files left after a power loss include, at the path p and below it,
 // what POSIX guarantees: the synced entries and bytes that were not changed afterwards.
-func (m *model) checkPOSIXGuarantees(left map[string]object, p string, in *inode) error {
+func (m *referenceModel) checkPOSIXGuarantees(left map[string]survivingFile, p string, in *modelInode) error {
 	o, ok := left[p]
 	if !ok || o.dir != in.dir || o.link != in.link {
 		return fmt.Errorf("%s is gone or replaced", p)

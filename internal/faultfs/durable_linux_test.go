@@ -31,16 +31,18 @@ func newCrashDir(t *testing.T, m *testMount, name string) crashDir {
 	}
 	d.write("a/old")
 	d.write("b/log")
-	m.send(request{Syncfs: true})
+	m.send(serverRequest{Syncfs: true})
 	return d
 }
 
 // This test checks which calls make a write or a rename survive a power loss in the default durability model, which
 // follows ext4 and xfs.
-func TestCallsThatMakeChangesDurable(t *testing.T) { runOnOrdinaryAndLean(t, checkDurableCalls) }
+func TestChangesSurvivePowerLossOnlyAfterSyncOrWriteBack(t *testing.T) {
+	runInBothServerModes(t, checkDurableCalls)
+}
 
 func checkDurableCalls(t *testing.T, m *testMount) {
-	m.send(request{Arm: true})
+	m.send(serverRequest{Arm: true})
 	const rw = unix.O_RDWR
 	write := func(fd int) error { return writeFull(fd, []byte("fresh"), 0) }
 	then := func(f func(int) error) func(int) error {
@@ -69,7 +71,7 @@ func checkDurableCalls(t *testing.T, m *testMount) {
 		f := createFile(d.t, m.path(Probing+"-1"))
 		d.must(errors.Join(errOnly(f.WriteString("probe")), f.Sync(), os.Remove(f.Name())))
 	}
-	wait := func(s time.Duration) { m.send(request{Wait: s * time.Second}) }
+	wait := func(s time.Duration) { m.send(serverRequest{Wait: s * time.Second}) }
 	const lost, kept, renamed = "a/old", "a/old=fresh", "a/new=a/old"
 	for i, tt := range []struct {
 		name, want string
@@ -105,7 +107,7 @@ func checkDurableCalls(t *testing.T, m *testMount) {
 		{"copy_file_range", lost, func(d crashDir) { copied(d, none) }},
 		{"copy_file_range, fsync", "a/old=b/log", func(d crashDir) { copied(d, unix.Fsync) }},
 		{"O_TRUNC", lost, func(d crashDir) { d.withFile("a/old", rw|unix.O_TRUNC, none) }},
-		{"syncfs", kept, func(d crashDir) { d.withFile("a/old", rw, write); m.send(request{Syncfs: true}) }},
+		{"syncfs", kept, func(d crashDir) { d.withFile("a/old", rw, write); m.send(serverRequest{Syncfs: true}) }},
 		{"write, 15 s", lost, func(d crashDir) { d.withFile("a/old", rw, write); wait(15) }},
 		{"write, 35 s", kept, func(d crashDir) { d.withFile("a/old", rw, write); wait(35) }},
 		{"write, 20 s, write, 15 s", kept, func(d crashDir) {
@@ -152,7 +154,7 @@ func checkDurableCalls(t *testing.T, m *testMount) {
 // would keep. The table includes cases in which a rollback could leave a file without any name.
 func TestStrictModelReportsNamesThatOnlyItRollsBack(t *testing.T) {
 	m := newTestMount(t, "")
-	m.send(request{Arm: true, Names: true})
+	m.send(serverRequest{Arm: true, Names: true})
 	for i, tt := range []struct {
 		name       string
 		do         func(d crashDir)
@@ -162,7 +164,7 @@ func TestStrictModelReportsNamesThatOnlyItRollsBack(t *testing.T) {
 		{"a synced file", func(d crashDir) { d.write("a/new") }, "a/old", "a/new", 0},
 		{"an old rename", func(d crashDir) {
 			d.rename("a/old", "a/new")
-			m.send(request{Wait: time.Hour})
+			m.send(serverRequest{Wait: time.Hour})
 		}, "a/old", "a/new a/old", 0},
 		{"a recent rename", func(d crashDir) { d.rename("a/old", "a/new") }, "a/old", "", 2},
 		{"a file that came and went", func(d crashDir) {
@@ -170,7 +172,7 @@ func TestStrictModelReportsNamesThatOnlyItRollsBack(t *testing.T) {
 			d.remove("a/tmp")
 			d.write("b/log")
 		}, "a/old", "", 0},
-		{"syncfs", func(d crashDir) { d.write("a/new"); m.send(request{Syncfs: true}) }, "a/new a/old", "", 0},
+		{"syncfs", func(d crashDir) { d.write("a/new"); m.send(serverRequest{Syncfs: true}) }, "a/new a/old", "", 0},
 		{"into a new directory, the old one synced", func(d crashDir) {
 			d.mkdir("c")
 			d.rename("a/old", "c/old")
@@ -191,7 +193,7 @@ func TestStrictModelReportsNamesThatOnlyItRollsBack(t *testing.T) {
 			dir := fmt.Sprint("t", i)
 			d := newCrashDir(t, m, dir)
 			tt.do(d)
-			loss := m.roundTrip(request{Lose: true, Torn: -1, Names: true}).Loss
+			loss := m.roundTrip(serverRequest{Lose: true, Torn: -1, Names: true}).Loss
 			left := strings.Join(slices.DeleteFunc(d.files(), func(f string) bool { return f == "b/log" }), " ")
 			only := strings.ReplaceAll(strings.Join(loss.StrictOnly, " "), dir+"/", "")
 			if left != tt.left || only != tt.only || loss.Default != tt.common {
@@ -206,7 +208,7 @@ func TestStrictModelReportsNamesThatOnlyItRollsBack(t *testing.T) {
 // write.
 func TestTornWriteLeavesOtherBytesIntact(t *testing.T) {
 	m := newTestMount(t, "")
-	m.send(request{Arm: true})
+	m.send(serverRequest{Arm: true})
 	old, fresh := strings.Repeat("o", 4096), strings.Repeat("n", 4096)
 	zeros := func(n int) string { return string(make([]byte, n)) }
 	for i, tt := range []struct {
@@ -225,8 +227,8 @@ func TestTornWriteLeavesOtherBytesIntact(t *testing.T) {
 		{"fsync, extend", func(f *os.File) error {
 			return errors.Join(f.Sync(), f.Truncate(9000))
 		}, old + fresh + zeros(9000-8192)},
-		{"syncfs", func(*os.File) error { m.send(request{Syncfs: true}); return nil }, old + fresh},
-		{"35 s", func(*os.File) error { m.send(request{Wait: 35 * time.Second}); return nil }, old + fresh},
+		{"syncfs", func(*os.File) error { m.send(serverRequest{Syncfs: true}); return nil }, old + fresh},
+		{"35 s", func(*os.File) error { m.send(serverRequest{Wait: 35 * time.Second}); return nil }, old + fresh},
 	} {
 		f := createFile(t, m.path(fmt.Sprint("f", i)))
 		err := errors.Join(errOnly(f.WriteString(old)), f.Sync(), errOnly(f.WriteString(fresh)), tt.do(f))

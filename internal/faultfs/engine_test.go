@@ -16,7 +16,7 @@ func mustNewEngine(t *testing.T, r Rules, before *Engine) *Engine {
 	return e
 }
 
-func TestLimitSpacesOperationsEvenly(t *testing.T) {
+func TestRateLimitSpacesOperationsEvenly(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		limit Limit
@@ -44,7 +44,7 @@ func TestLimitSpacesOperationsEvenly(t *testing.T) {
 	}
 }
 
-func TestLowestLimitApplies(t *testing.T) {
+func TestLowestOfSeveralRateLimitsApplies(t *testing.T) {
 	e := mustNewEngine(t, Rules{Limit: []Limit{{ID: 1, Op: All, Ops: 100}, {ID: 2, Op: All, Ops: 10}}}, nil)
 	e.Decide(Write, 1, 0)
 	if got := e.Decide(Write, 1, 0).Until; got != 100*time.Millisecond {
@@ -52,7 +52,7 @@ func TestLowestLimitApplies(t *testing.T) {
 	}
 }
 
-func TestErrorRuleFailsRequestedShareOfItsClass(t *testing.T) {
+func TestFsyncErrorRuleFailsRequestedFractionOfFsyncsOnly(t *testing.T) {
 	const n = 20_000
 	e := mustNewEngine(t, Rules{Seed: 1, Error: []Error{{Op: Fsync, Errno: syscall.EIO, Share: 0.2}}}, nil)
 	failed := 0
@@ -94,7 +94,7 @@ func TestFaultKeepsItsCountersWhenRulesChange(t *testing.T) {
 	}
 }
 
-func TestHangRuleAppliesOnlyToItsClass(t *testing.T) {
+func TestHangRuleBlocksOnlyTheNamedOperationType(t *testing.T) {
 	e := mustNewEngine(t, Rules{Hang: []Op{Fsync}}, nil)
 	if !e.Decide(Fsync, 0, 0).Hang || e.Decide(Write, 0, 0).Hang || !e.Hangs(Fsync) {
 		t.Error("not just fsyncs hang")
@@ -104,7 +104,7 @@ func TestHangRuleAppliesOnlyToItsClass(t *testing.T) {
 	}
 }
 
-func TestDelayTraceIsReplayedInALoop(t *testing.T) {
+func TestRecordedDelaysAreReplayedInALoop(t *testing.T) {
 	trace := []time.Duration{1, 2, 3}
 	e := mustNewEngine(t, Rules{Delay: map[Op][]Delay{All: {{Trace: trace}, {Add: 10}}}}, nil)
 	for i := range 7 {
@@ -117,7 +117,7 @@ func TestDelayTraceIsReplayedInALoop(t *testing.T) {
 	}
 }
 
-func TestFlipBits(t *testing.T) {
+func TestFlipBitsWrapsOffsetsAroundTheData(t *testing.T) {
 	b := flipBits([]byte{0, 0}, []uint64{0, 15, 16 + 3})
 	if b[0] != 1|8 || b[1] != 128 {
 		t.Errorf("%08b", b)

@@ -89,33 +89,33 @@ type Scoped struct {
 }
 
 // A scopedEngine is the state of one set of [Scoped] rules in an engine.
-type scope struct {
+type scopedEngine struct {
 	Scoped
 	engine *Engine
 	rng    *rand.Rand // guarded by engine.mu
 }
 
-func newScope(s Scoped, runSeed uint64, before []*scope) (_ *scope, err error) {
-	previous := &scope{rng: seed.Stream(runSeed, fmt.Sprint("slowfs share ", s.ID))}
-	if i := slices.IndexFunc(before, func(o *scope) bool { return o.ID == s.ID }); i >= 0 {
+func newScopedEngine(s Scoped, runSeed uint64, before []*scopedEngine) (_ *scopedEngine, err error) {
+	previous := &scopedEngine{rng: seed.Stream(runSeed, fmt.Sprint("slowfs share ", s.ID))}
+	if i := slices.IndexFunc(before, func(o *scopedEngine) bool { return o.ID == s.ID }); i >= 0 {
 		previous = before[i]
 		previous.engine.mu.Lock()
-		previous = &scope{engine: previous.engine, rng: seed.Stream(previous.rng.Uint64(), "slowfs share")}
+		previous = &scopedEngine{engine: previous.engine, rng: seed.Stream(previous.rng.Uint64(), "slowfs share")}
 		previous.engine.mu.Unlock()
 	}
 	s.Rules.Seed = runSeed
-	x := &scope{Scoped: s, rng: previous.rng}
+	x := &scopedEngine{Scoped: s, rng: previous.rng}
 	x.engine, err = NewEngine(s.Rules, previous.engine)
 	return x, err
 }
 
 // decide adds the effects of the scoped rules on a call to d, if the filter selects the call.
-func (x *scope) decide(call Call, now time.Duration, d *Decision) {
+func (x *scopedEngine) decide(call Call, now time.Duration, d *Decision) {
 	if !x.Filter.matches(call) || !x.engine.Touches(call.Op) || (x.Share > 0 && (call.Part || !x.sampleShare())) {
 		return
 	}
 	own := x.engine.decide(call, now)
-	d.scopedLimit = d.scopedLimit || x.engine.Limited(call.Op)
+	d.hasScopedLimit = d.hasScopedLimit || x.engine.Limited(call.Op)
 	d.Hang = d.Hang || own.Hang
 	d.Bound = d.Bound || own.Bound
 	d.Until = max(d.Until, own.Until)
@@ -125,19 +125,19 @@ func (x *scope) decide(call Call, now time.Duration, d *Decision) {
 }
 
 // sampleShare returns true with the probability x.Share.
-func (x *scope) sampleShare() bool {
+func (x *scopedEngine) sampleShare() bool {
 	x.engine.mu.Lock()
 	defer x.engine.mu.Unlock()
-	return uniform(x.rng) < x.Share
+	return randomUnitFloat(x.rng) < x.Share
 }
 
 // anyEngineFor reports whether test is true for e, or for the engine of any [Scoped] rules that select the call.
 func (e *Engine) anyEngineFor(call Call, test func(*Engine) bool) bool {
 	return test(e) ||
-		slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.Filter.matches(call) && test(x.engine) })
+		slices.ContainsFunc(e.scopes, func(x *scopedEngine) bool { return x.Filter.matches(call) && test(x.engine) })
 }
 
 // hasCorruption reports whether r flips bits in any file.
-func (r Rules) corrupts() bool {
-	return len(r.Corrupt) > 0 || slices.ContainsFunc(r.Scoped, func(s Scoped) bool { return s.Rules.corrupts() })
+func (r Rules) hasCorruption() bool {
+	return len(r.Corrupt) > 0 || slices.ContainsFunc(r.Scoped, func(s Scoped) bool { return s.Rules.hasCorruption() })
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestFiltersSelectCalls(t *testing.T) {
+func TestFilterMatchesCallsByNameAndPathGlob(t *testing.T) {
 	rename := Call{Name: "rename", File: "a/1.tmp", To: "a/b/1.snap"}
 	for _, tt := range []struct {
 		Filter
@@ -38,7 +38,7 @@ func TestFiltersSelectCalls(t *testing.T) {
 	}
 }
 
-func TestScopedRulesApplyOnlyToSelectedCalls(t *testing.T) {
+func TestRulesWithAFilterApplyOnlyToMatchingCalls(t *testing.T) {
 	e := mustNewEngine(t, Rules{Scoped: []Scoped{
 		{ID: 1, Filter: Filter{File: "*.wal"}, Rules: Rules{Hang: []Op{Fsync}}},
 		{ID: 2, Share: 0.25, Rules: Rules{Delay: map[Op][]Delay{Write: {{Add: time.Second}}}}},
@@ -59,7 +59,7 @@ func TestScopedRulesApplyOnlyToSelectedCalls(t *testing.T) {
 	}
 }
 
-func TestWatcherCountsCallKindsPerNodeStart(t *testing.T) {
+func TestWatcherCountsFileCallsSeparatelyForEachNodeStart(t *testing.T) {
 	var w Watcher
 	w.Arm(1, Trigger{Filter: Filter{Name: "fsync"}, Previous: "rename", Nth: 2}, nil)
 	var selected []string
@@ -93,14 +93,14 @@ func TestWatcherCountsCallKindsPerNodeStart(t *testing.T) {
 	}
 }
 
-func TestTallyBoundsAndSpacesRepeatTimes(t *testing.T) {
+func TestRecordedCallTimesAreLimitedInNumberAndSpacedApart(t *testing.T) {
 	var tally Tally
-	for at := int64(0); at < 100*minRepeatGap; at += minRepeatGap / 5 {
+	for at := int64(0); at < 100*minRepeatGapNanos; at += minRepeatGapNanos / 5 {
 		tally.add(at)
 	}
-	if n := len(tally.Again); n != maxRepeats || tally.Again[0] != minRepeatGap ||
-		tally.Again[n-1] != maxRepeats*minRepeatGap {
-		t.Errorf("later calls %v, want %d that are %d ns apart", tally.Again, maxRepeats, minRepeatGap)
+	if n := len(tally.Again); n != maxRepeats || tally.Again[0] != minRepeatGapNanos ||
+		tally.Again[n-1] != maxRepeats*minRepeatGapNanos {
+		t.Errorf("later calls %v, want %d that are %d ns apart", tally.Again, maxRepeats, minRepeatGapNanos)
 	}
 }
 
@@ -115,7 +115,7 @@ func FuzzAMaskedPathMatchesItself(f *testing.F) {
 	})
 }
 
-func TestAllRequestsOfACallAreHeldAndReportedOnce(t *testing.T) {
+func TestTriggerBlocksAllRequestsOfASplitWriteButFiresOnce(t *testing.T) {
 	var w Watcher
 	fired, held := 0, 0
 	w.Arm(1, Trigger{Nth: 1}, func(Call) { fired++ })

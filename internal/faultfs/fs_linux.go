@@ -18,33 +18,33 @@ import (
 
 // A fuseNode is a file or directory in the FUSE tree. Operations that it does not override are done by go-fuse's
 // loopback node on the backing path.
-type node struct {
+type fuseNode struct {
 	*fs.LoopbackNode
-	s *Server
+	server *Server
 
 	mu        sync.Mutex
-	openFiles []*file
+	openFiles []*fileHandle
 }
 
 var (
-	_ fs.NodeOpener         = (*node)(nil)
-	_ fs.NodeLookuper       = (*node)(nil)
-	_ fs.NodeWrapChilder    = (*node)(nil)
-	_ fs.NodeCreater        = (*node)(nil)
-	_ fs.NodeTmpfiler       = (*node)(nil)
-	_ fs.NodeOpendirHandler = (*node)(nil)
-	_ fs.NodeRenamer        = (*node)(nil)
-	_ fs.NodeUnlinker       = (*node)(nil)
-	_ fs.NodeRmdirer        = (*node)(nil)
-	_ fs.NodeMkdirer        = (*node)(nil)
-	_ fs.NodeMknoder        = (*node)(nil)
-	_ fs.NodeLinker         = (*node)(nil)
-	_ fs.NodeSymlinker      = (*node)(nil)
-	_ fs.NodeGetattrer      = (*node)(nil)
-	_ fs.NodeSetattrer      = (*node)(nil)
-	_ fs.NodeStatxer        = (*node)(nil)
-	_ fs.NodeStatfser       = (*node)(nil)
-	_ fs.NodeCopyFileRanger = (*node)(nil)
+	_ fs.NodeOpener         = (*fuseNode)(nil)
+	_ fs.NodeLookuper       = (*fuseNode)(nil)
+	_ fs.NodeWrapChilder    = (*fuseNode)(nil)
+	_ fs.NodeCreater        = (*fuseNode)(nil)
+	_ fs.NodeTmpfiler       = (*fuseNode)(nil)
+	_ fs.NodeOpendirHandler = (*fuseNode)(nil)
+	_ fs.NodeRenamer        = (*fuseNode)(nil)
+	_ fs.NodeUnlinker       = (*fuseNode)(nil)
+	_ fs.NodeRmdirer        = (*fuseNode)(nil)
+	_ fs.NodeMkdirer        = (*fuseNode)(nil)
+	_ fs.NodeMknoder        = (*fuseNode)(nil)
+	_ fs.NodeLinker         = (*fuseNode)(nil)
+	_ fs.NodeSymlinker      = (*fuseNode)(nil)
+	_ fs.NodeGetattrer      = (*fuseNode)(nil)
+	_ fs.NodeSetattrer      = (*fuseNode)(nil)
+	_ fs.NodeStatxer        = (*fuseNode)(nil)
+	_ fs.NodeStatfser       = (*fuseNode)(nil)
+	_ fs.NodeCopyFileRanger = (*fuseNode)(nil)
 )
 
 // newRoot returns the root of the tree. Backing paths go through the descriptor of the open directory, so a later mount
@@ -54,20 +54,20 @@ func (s *Server) newRoot() (fs.InodeEmbedder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.wrap(root), nil
+	return s.wrapLoopbackNode(root), nil
 }
 
-func (s *Server) wrap(ops fs.InodeEmbedder) fs.InodeEmbedder {
-	return &node{LoopbackNode: ops.(*fs.LoopbackNode), s: s}
+func (s *Server) wrapLoopbackNode(ops fs.InodeEmbedder) fs.InodeEmbedder {
+	return &fuseNode{LoopbackNode: ops.(*fs.LoopbackNode), server: s}
 }
 
 // WrapChild wraps each loopback node that go-fuse discovers in a fuseNode.
-func (n *node) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedder {
-	return n.s.wrap(ops)
+func (n *fuseNode) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedder {
+	return n.server.wrapLoopbackNode(ops)
 }
 
 // newPathCall returns a Call with the given [Call.Name] on a path below the root.
-func callOn(name, file string) Call {
+func newPathCall(name, file string) Call {
 	return Call{Op: ClassOf(name), Name: name, File: cmp.Or(file, "."), Own: isNodeFile(file)}
 }
 
@@ -76,30 +76,30 @@ func (s *Server) handleMetadataCall(
 	ctx context.Context, call Call, f func() (bytes int, errno syscall.Errno),
 ) syscall.Errno {
 	if !call.Own {
-		call.exempt = IOPS | Bandwidth
+		call.exemptParts = IOPS | Bandwidth
 	}
 	return s.handleCall(ctx, call, func(Decision) (int, syscall.Errno) { return f() })
 }
 
 // performCall applies the fault rules to an operation, runs it on the backing files, and counts it.
-func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) (errno syscall.Errno) {
-	op, c := call.Op, &s.ops[opIndex(call.Op)]
+func (s *Server) performCall(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) (errno syscall.Errno) {
+	op, c := call.Op, &s.opCounters[opIndex(call.Op)]
 	begin := time.Now()
 	d := s.engine.Load().decide(call, begin.Sub(s.epoch))
 	if !call.Part {
 		c.n.Add(1)
 	}
 	if call.Own {
-		c.own.Begin(call, d)
+		c.storeCounts.Begin(call, d)
 		from := begin.Sub(s.epoch)
-		c.ownTotalTime.begin(from)
+		c.storeTotalTime.begin(from)
 		defer func() {
 			to := time.Since(s.epoch)
-			c.ownTotalTime.end(to)
+			c.storeTotalTime.end(to)
 			if op == Fsync {
-				c.ownLatencies.add(to - from)
+				c.storeLatencies.add(to - from)
 			}
-			c.own.End(d, errno)
+			c.storeCounts.End(d, errno)
 		}()
 	}
 	if d.Hang || d.Until > 0 || d.Delay > 0 {
@@ -117,9 +117,9 @@ func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, 
 	if d.Lie {
 		return 0
 	}
-	n, errno := s.ifPowered(func() (int, syscall.Errno) { return f(d) })
+	n, errno := s.runIfPowered(func() (int, syscall.Errno) { return f(d) })
 	c.backingTimes.add(time.Since(begin))
-	if d.scopedLimit {
+	if d.hasScopedLimit {
 		s.filteredBytes.Add(uint64(max(n, 0)))
 		if !call.Part {
 			s.filteredOps.Add(1)
@@ -136,9 +136,9 @@ func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, 
 
 // runIfPowered calls f, which uses the backing files, and blocks a simulated power loss until f returns. After a power
 // loss it returns EIO without calling f.
-func (s *Server) ifPowered(f func() (int, syscall.Errno)) (int, syscall.Errno) {
-	s.power.RLock()
-	defer s.power.RUnlock()
+func (s *Server) runIfPowered(f func() (int, syscall.Errno)) (int, syscall.Errno) {
+	s.powerMu.RLock()
+	defer s.powerMu.RUnlock()
 	if s.powerOff {
 		return 0, syscall.EIO
 	}
@@ -146,50 +146,50 @@ func (s *Server) ifPowered(f func() (int, syscall.Errno)) (int, syscall.Errno) {
 }
 
 // childPath returns the path, relative to the root, of a name in this directory.
-func (n *node) childPath(name string) string { return filepath.Join(n.Path(n.Root()), name) }
+func (n *fuseNode) childPath(name string) string { return filepath.Join(n.Path(n.Root()), name) }
 
 // pathOf returns the path of n below the root, or "" if no [Filter] or [Watcher] needs it. For an unlinked file it
 // returns the path under which the file was opened.
-func (s *Server) pathOf(n *node) string {
+func (s *Server) pathOf(n *fuseNode) string {
 	if s.opt.Watcher == nil && s.engine.Load().scopes == nil {
 		return ""
 	}
-	if h, nameless := n.effectiveHandle(nil).(*file); nameless {
+	if h, nameless := n.effectiveHandle(nil).(*fileHandle); nameless {
 		return h.openedPath
 	}
 	return cmp.Or(n.Path(n.Root()), ".")
 }
 
 // ino returns the inode number of the backing file.
-func (n *node) ino() uint64 {
+func (n *fuseNode) ino() uint64 {
 	if n.IsRoot() {
-		return n.s.rootIno
+		return n.server.rootIno
 	}
 	return n.StableAttr().Ino
 }
 
 // journalOf returns the journal that records changes of a name in this directory, or nil if they are not recorded.
-func (n *node) journalOf(name string) *journal {
-	if n.s.journal == nil || !isNodeFile(n.childPath(name)) || n.s.isLayerProvisioning(n.childPath(name)) {
+func (n *fuseNode) journalOf(name string) *journal {
+	if n.server.journal == nil || !isNodeFile(n.childPath(name)) || n.server.isLayerProvisioning(n.childPath(name)) {
 		return nil
 	}
-	return n.s.journal
+	return n.server.journal
 }
 
 // backingPath returns the path of this file or directory in the backing file system.
-func (n *node) backingPath() string { return filepath.Join(n.RootData.Path, n.Path(n.Root())) }
+func (n *fuseNode) backingPath() string { return filepath.Join(n.RootData.Path, n.Path(n.Root())) }
 
-func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
+func (n *fuseNode) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
 	direct := flags&unix.O_DIRECT != 0
-	errno = n.s.handleMetadataCall(ctx, callOn("open", n.Path(n.Root())), func() (int, syscall.Errno) {
+	errno = n.server.handleMetadataCall(ctx, newPathCall("open", n.Path(n.Root())), func() (int, syscall.Errno) {
 		flags &^= unix.O_APPEND | fuse.FMODE_EXEC // the kernel supplies the offset of each write
 		path := n.Path(n.Root())                  // the path may have changed during a delay
-		fd, err := n.s.openBelow(path, int(n.s.backingFlags(flags)))
+		fd, err := n.server.openBackingFile(path, int(n.server.backingFlags(flags)))
 		if err != nil {
 			return 0, fs.ToErrno(err)
 		}
-		h := n.newFile(os.NewFile(uintptr(fd), path))
-		h.direct, h.openedByShell, fh = direct, n.s.isShellWrite(ctx, flags), h
+		h := n.newFileHandle(os.NewFile(uintptr(fd), path))
+		h.direct, h.openedByShell, fh = direct, n.server.isShellWrite(ctx, flags), h
 		return 0, 0
 	})
 	return fh, 0, errno
@@ -197,7 +197,7 @@ func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFl
 
 // openBackingFile opens a path below the backing directory. It follows no symbolic links, because the user that runs
 // the store can create links and the server opens files as root.
-func (s *Server) openBelow(path string, flags int) (int, error) {
+func (s *Server) openBackingFile(path string, flags int) (int, error) {
 	if path == "" {
 		path = "."
 	}
@@ -217,15 +217,15 @@ func (s *Server) openBelow(path string, flags int) (int, error) {
 	}
 }
 
-func (n *node) Create(
+func (n *fuseNode) Create(
 	ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut,
 ) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
-	errno = n.s.handleMetadataCall(ctx, callOn("create", n.childPath(name)), func() (int, syscall.Errno) {
+	errno = n.server.handleMetadataCall(ctx, newPathCall("create", n.childPath(name)), func() (int, syscall.Errno) {
 		var h fs.FileHandle
 		var errno syscall.Errno
 		owner, _ := n.ownerContext(ctx)
 		create := func() (uint64, syscall.Errno) {
-			child, h, fuseFlags, errno = n.LoopbackNode.Create(owner, name, n.s.backingFlags(flags), mode, out)
+			child, h, fuseFlags, errno = n.LoopbackNode.Create(owner, name, n.server.backingFlags(flags), mode, out)
 			if errno != 0 {
 				return 0, errno
 			}
@@ -239,33 +239,33 @@ func (n *node) Create(
 		if errno != 0 {
 			return 0, errno
 		}
-		fh, errno = child.Operations().(*node).adoptHandle(ctx, h, n.childPath(name), flags, mode, out)
+		fh, errno = child.Operations().(*fuseNode).adoptHandle(ctx, h, n.childPath(name), flags, mode, out)
 		return 0, errno
 	})
 	return child, fh, fuseFlags, errno
 }
 
 // Tmpfile implements open(2) with O_TMPFILE. The journal records the file only when it is written or linked.
-func (n *node) Tmpfile(
+func (n *fuseNode) Tmpfile(
 	ctx context.Context, flags, mode uint32, out *fuse.EntryOut,
 ) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
-	errno = n.s.handleMetadataCall(ctx, callOn("create", n.childPath("")), func() (int, syscall.Errno) {
+	errno = n.server.handleMetadataCall(ctx, newPathCall("create", n.childPath("")), func() (int, syscall.Errno) {
 		var errno syscall.Errno
-		if child, fh, fuseFlags, errno = n.LoopbackNode.Tmpfile(ctx, n.s.backingFlags(flags), mode, out); errno != 0 {
+		if child, fh, fuseFlags, errno = n.LoopbackNode.Tmpfile(ctx, n.server.backingFlags(flags), mode, out); errno != 0 {
 			return 0, errno
 		}
 		fd, _ := fh.(*fs.LoopbackFile).PassthroughFd()
 		if caller, ok := fuse.FromContext(ctx); ok && unix.Fchown(fd, int(caller.Uid), int(caller.Gid)) == nil {
 			out.Owner = caller.Owner
 		}
-		fh, errno = child.Operations().(*node).adoptHandle(ctx, fh, n.childPath(""), flags, mode, out)
+		fh, errno = child.Operations().(*fuseNode).adoptHandle(ctx, fh, n.childPath(""), flags, mode, out)
 		return 0, errno
 	})
 	return child, fh, fuseFlags, errno
 }
 
 // adoptHandle replaces go-fuse's handle of a new file with a slowfs handle.
-func (n *node) adoptHandle(
+func (n *fuseNode) adoptHandle(
 	ctx context.Context, h fs.FileHandle, path string, flags, mode uint32, out *fuse.EntryOut,
 ) (fs.FileHandle, syscall.Errno) {
 	lf := h.(*fs.LoopbackFile)
@@ -278,20 +278,20 @@ func (n *node) adoptHandle(
 		out.Mode = out.Mode&^0o7777 | mode&0o7777
 	}
 	// Duplicate the descriptor, because a finalizer may close the one that go-fuse holds.
-	own, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+	duplicate, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 	lf.Release(ctx)
 	if err != nil {
 		return nil, fs.ToErrno(err)
 	}
-	f := n.newFile(os.NewFile(uintptr(own), path))
-	f.direct, f.openedByShell = flags&unix.O_DIRECT != 0, n.s.isShellWrite(ctx, flags)
+	f := n.newFileHandle(os.NewFile(uintptr(duplicate), path))
+	f.direct, f.openedByShell = flags&unix.O_DIRECT != 0, n.server.isShellWrite(ctx, flags)
 	return f, 0
 }
 
 // ownerContext returns the context to pass to go-fuse when it creates an entry in this directory. go-fuse makes the
 // context's caller the owner of the entry. A setgid directory passes on its group, and to subdirectories also its
 // setgid bit, which is returned in inherited.
-func (n *node) ownerContext(ctx context.Context) (_ context.Context, inherited uint32) {
+func (n *fuseNode) ownerContext(ctx context.Context) (_ context.Context, inherited uint32) {
 	var st unix.Stat_t
 	caller, ok := fuse.FromContext(ctx)
 	if !ok || unix.Stat(n.backingPath(), &st) != nil || st.Mode&unix.S_ISGID == 0 {
@@ -303,67 +303,67 @@ func (n *node) ownerContext(ctx context.Context) (_ context.Context, inherited u
 }
 
 // hasChild reports whether the directory already has an entry with this name.
-func (n *node) hasChild(name string) bool {
+func (n *fuseNode) hasChild(name string) bool {
 	var st unix.Stat_t
-	return unix.Fstatat(int(n.s.root.Fd()), n.childPath(name), &st, unix.AT_SYMLINK_NOFOLLOW) == nil
+	return unix.Fstatat(int(n.server.root.Fd()), n.childPath(name), &st, unix.AT_SYMLINK_NOFOLLOW) == nil
 }
 
 // Lookup looks up a name, and hides the journal's [Trash] directory.
-func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+func (n *fuseNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	if name == Trash && n.IsRoot() {
 		return nil, syscall.ENOENT
 	}
 	return n.LoopbackNode.Lookup(ctx, name, out)
 }
 
-func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
+func (n *fuseNode) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	fh, ff, errno := n.LoopbackNode.OpendirHandle(ctx, flags)
 	if errno != 0 {
 		return nil, 0, errno
 	}
-	if n.s.opt.Lean && !n.IsRoot() { // the root is not cached, because its listing depends on the caller
+	if n.server.opt.Lean && !n.IsRoot() { // the root is not cached, because its listing depends on the caller
 		ff |= fuse.FOPEN_CACHE_DIR
 	}
 	if h, ok := fh.(dirStream); ok {
-		return &dir{h, n}, ff, 0
+		return &dirHandle{h, n}, ff, 0
 	}
 	return fh, ff, 0
 }
 
-func (n *node) Rename(
+func (n *fuseNode) Rename(
 	ctx context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32,
 ) syscall.Errno {
-	call := callOn("rename", n.childPath(name))
-	call.To = to.(*node).childPath(newName)
-	return n.s.handleMetadataCall(ctx, call, func() (int, syscall.Errno) {
-		if j, into := n.journalOf(name), to.(*node); j != nil {
-			return 0, fsErrno(j.rename([2]uint64{n.ino(), into.ino()}, n.childPath(name), into.childPath(newName),
+	call := newPathCall("rename", n.childPath(name))
+	call.To = to.(*fuseNode).childPath(newName)
+	return n.server.handleMetadataCall(ctx, call, func() (int, syscall.Errno) {
+		if j, into := n.journalOf(name), to.(*fuseNode); j != nil {
+			return 0, errnoOf(j.rename([2]uint64{n.ino(), into.ino()}, n.childPath(name), into.childPath(newName),
 				uint(flags)))
 		}
 		return 0, n.LoopbackNode.Rename(ctx, name, to, newName, flags)
 	})
 }
 
-func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
-	return n.s.handleMetadataCall(ctx, callOn("unlink", n.childPath(name)), func() (int, syscall.Errno) {
+func (n *fuseNode) Unlink(ctx context.Context, name string) syscall.Errno {
+	return n.server.handleMetadataCall(ctx, newPathCall("unlink", n.childPath(name)), func() (int, syscall.Errno) {
 		if j := n.journalOf(name); j != nil {
-			return 0, fsErrno(j.remove(n.ino(), n.childPath(name)))
+			return 0, errnoOf(j.remove(n.ino(), n.childPath(name)))
 		}
 		return 0, n.LoopbackNode.Unlink(ctx, name)
 	})
 }
 
-func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno {
-	return n.s.handleMetadataCall(ctx, callOn("rmdir", n.childPath(name)), func() (int, syscall.Errno) {
+func (n *fuseNode) Rmdir(ctx context.Context, name string) syscall.Errno {
+	return n.server.handleMetadataCall(ctx, newPathCall("rmdir", n.childPath(name)), func() (int, syscall.Errno) {
 		if j := n.journalOf(name); j != nil {
-			return 0, fsErrno(j.remove(n.ino(), n.childPath(name)))
+			return 0, errnoOf(j.remove(n.ino(), n.childPath(name)))
 		}
 		return 0, n.LoopbackNode.Rmdir(ctx, name)
 	})
 }
 
 // createChild calls f to create an entry in the directory, and records the entry in the journal.
-func (n *node) createChild(
+func (n *fuseNode) createChild(
 	name string, isDir bool, f func() (*fs.Inode, syscall.Errno),
 ) (child *fs.Inode, errno syscall.Errno) {
 	create := func() (uint64, syscall.Errno) {
@@ -380,10 +380,10 @@ func (n *node) createChild(
 	return child, errno
 }
 
-func (n *node) Mkdir(
+func (n *fuseNode) Mkdir(
 	ctx context.Context, name string, mode uint32, out *fuse.EntryOut,
 ) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.handleMetadataCall(ctx, callOn("mkdir", n.childPath(name)), func() (int, syscall.Errno) {
+	errno = n.server.handleMetadataCall(ctx, newPathCall("mkdir", n.childPath(name)), func() (int, syscall.Errno) {
 		ctx, inherited := n.ownerContext(ctx)
 		mode |= inherited
 		var errno syscall.Errno
@@ -397,10 +397,10 @@ func (n *node) Mkdir(
 	return child, errno
 }
 
-func (n *node) Mknod(
+func (n *fuseNode) Mknod(
 	ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut,
 ) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.handleMetadataCall(ctx, callOn("create", n.childPath(name)), func() (int, syscall.Errno) {
+	errno = n.server.handleMetadataCall(ctx, newPathCall("create", n.childPath(name)), func() (int, syscall.Errno) {
 		ctx, _ := n.ownerContext(ctx)
 		var errno syscall.Errno
 		child, errno = n.createChild(name, false,
@@ -413,17 +413,17 @@ func (n *node) Mknod(
 	return child, errno
 }
 
-func (n *node) Link(
+func (n *fuseNode) Link(
 	ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut,
 ) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.handleMetadataCall(ctx, callOn("link", n.childPath(name)), func() (int, syscall.Errno) {
+	errno = n.server.handleMetadataCall(ctx, newPathCall("link", n.childPath(name)), func() (int, syscall.Errno) {
 		var errno syscall.Errno
 		child, errno = n.createChild(name, false, func() (*fs.Inode, syscall.Errno) {
-			h, nameless := target.(*node).effectiveHandle(nil).(*file) // a file created with O_TMPFILE has no name yet
+			h, nameless := target.(*fuseNode).effectiveHandle(nil).(*fileHandle) // a file created with O_TMPFILE has no name yet
 			if !nameless {
 				return n.LoopbackNode.Link(ctx, target, name, out)
 			}
-			err := unix.Linkat(unix.AT_FDCWD, procFD(h.fd), int(n.s.root.Fd()), n.childPath(name),
+			err := unix.Linkat(unix.AT_FDCWD, procFD(h.fd), int(n.server.root.Fd()), n.childPath(name),
 				unix.AT_SYMLINK_FOLLOW)
 			if err != nil {
 				return nil, fs.ToErrno(err)
@@ -435,10 +435,10 @@ func (n *node) Link(
 	return child, errno
 }
 
-func (n *node) Symlink(
+func (n *fuseNode) Symlink(
 	ctx context.Context, target, name string, out *fuse.EntryOut,
 ) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.handleMetadataCall(ctx, callOn("link", n.childPath(name)), func() (int, syscall.Errno) {
+	errno = n.server.handleMetadataCall(ctx, newPathCall("link", n.childPath(name)), func() (int, syscall.Errno) {
 		ctx, _ := n.ownerContext(ctx)
 		var errno syscall.Errno
 		child, errno = n.createChild(name, false,
@@ -450,7 +450,7 @@ func (n *node) Symlink(
 
 // effectiveHandle returns fh, or if fh is nil and the file is unlinked, one of the file's open handles. For fstat(2)
 // the kernel sends no handle, and an unlinked file has no path to use instead.
-func (n *node) effectiveHandle(fh fs.FileHandle) fs.FileHandle {
+func (n *fuseNode) effectiveHandle(fh fs.FileHandle) fs.FileHandle {
 	if fh != nil {
 		return fh
 	}
@@ -465,19 +465,19 @@ func (n *node) effectiveHandle(fh fs.FileHandle) fs.FileHandle {
 	return nil
 }
 
-func (n *node) Getattr(ctx context.Context, fh fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+func (n *fuseNode) Getattr(ctx context.Context, fh fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	return n.LoopbackNode.Getattr(ctx, n.effectiveHandle(fh), out)
 }
 
-func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
-	h, open := n.effectiveHandle(fh).(*file)
+func (n *fuseNode) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
+	h, open := n.effectiveHandle(fh).(*fileHandle)
 	own := (open && h.nodeOwned) || (!open && isNodeFile(n.Path(n.Root())))
-	call := Call{Op: Meta, Own: own, File: n.s.pathOf(n)}
+	call := Call{Op: Meta, Own: own, File: n.server.pathOf(n)}
 	size, resized := in.GetSize()
 	if resized {
 		call.Name = "truncate"
 	}
-	return n.s.handleMetadataCall(ctx, call, func() (int, syscall.Errno) {
+	return n.server.handleMetadataCall(ctx, call, func() (int, syscall.Errno) {
 		set := func() (int, error) {
 			errno := syscall.Errno(0)
 			if open {
@@ -490,37 +490,37 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 			}
 			return 0, nil
 		}
-		if j := n.s.journal; j != nil && resized && !n.s.isLayerProvisioning(n.childPath("")) {
+		if j := n.server.journal; j != nil && resized && !n.server.isLayerProvisioning(n.childPath("")) {
 			from := ""
 			if open {
 				from = procFD(h.fd)
 			} else {
-				fd, err := n.s.openBelow(n.Path(n.Root()), unix.O_RDWR)
+				fd, err := n.server.openBackingFile(n.Path(n.Root()), unix.O_RDWR)
 				if err != nil {
 					return 0, fs.ToErrno(err)
 				}
 				defer unix.Close(fd)
 				from = procFD(fd)
 			}
-			_, err := j.applyChange(change{ino: n.ino(), path: from, nodeOwned: own, off: int64(size), end: -1}, set)
-			return 0, fsErrno(err)
+			_, err := j.applyChange(contentChange{ino: n.ino(), path: from, nodeOwned: own, off: int64(size), end: -1}, set)
+			return 0, errnoOf(err)
 		} else if j != nil && own {
 			j.recordAttrChange(n.ino())
 		}
 		_, err := set()
-		return 0, fsErrno(err)
+		return 0, errnoOf(err)
 	})
 }
 
 // Statx is not supported, so that the kernel falls back to Getattr, which also handles unlinked files.
-func (n *node) Statx(context.Context, fs.FileHandle, uint32, uint32, *fuse.StatxOut) syscall.Errno {
+func (n *fuseNode) Statx(context.Context, fs.FileHandle, uint32, uint32, *fuse.StatxOut) syscall.Errno {
 	return syscall.ENOSYS
 }
 
 // Statfs reports the backing file system, with its free space capped by the [Full] rules.
-func (n *node) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
+func (n *fuseNode) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
 	errno := n.LoopbackNode.Statfs(ctx, out)
-	if free := n.s.engine.Load().Free(); errno == 0 && free >= 0 && out.Bsize > 0 {
+	if free := n.server.engine.Load().Free(); errno == 0 && free >= 0 && out.Bsize > 0 {
 		out.Bavail = min(out.Bavail, uint64(free)/uint64(out.Bsize))
 		out.Bfree = min(out.Bfree, out.Bavail)
 	}
@@ -528,7 +528,7 @@ func (n *node) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
 }
 
 // CopyFileRange is not supported, so that the kernel falls back to reads and writes, to which the rules apply.
-func (n *node) CopyFileRange(
+func (n *fuseNode) CopyFileRange(
 	context.Context, fs.FileHandle, uint64, *fs.Inode, fs.FileHandle, uint64, uint64, uint64,
 ) (uint32, syscall.Errno) {
 	return 0, syscall.ENOSYS

@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 			os.Exit(rerunInMountNamespace())
 		}
 	case "serve":
-		serve(os.Args[1], os.Args[2], os.Args[3])
+		runServerProcess(os.Args[1], os.Args[2], os.Args[3])
 		os.Exit(0)
 	case "sync": // write and fsync in a loop, for at most a minute
 		f, err := os.Create(os.Args[1])
@@ -68,7 +68,7 @@ func rerunInMountNamespace() int {
 }
 
 // A serverRequest is a command from a test to the server process.
-type request struct {
+type serverRequest struct {
 	Rules   *Rules
 	Unmount bool
 	// Arm starts recording unsynced changes.
@@ -82,7 +82,7 @@ type request struct {
 	Wait    time.Duration // advances the journal's clock by this much
 }
 
-type response struct {
+type serverResponse struct {
 	Error string
 	Stats Stats
 	Loss  Loss
@@ -90,20 +90,20 @@ type response struct {
 }
 
 // runServerProcess mounts slowfs and executes the requests that arrive on standard input.
-func serve(backing, point, mode string) {
+func runServerProcess(backing, point, mode string) {
 	opt := Options{Passthrough: mode == "passthrough", Lean: strings.Contains(mode, "lean")}
 	if strings.Contains(mode, "watched") {
 		opt.Watcher = new(Watcher)
 	}
 	out, in := json.NewEncoder(os.Stdout), json.NewDecoder(os.Stdin)
 	s, err := Mount(backing, point, opt)
-	_ = out.Encode(response{Error: fmt.Sprint(err)})
+	_ = out.Encode(serverResponse{Error: fmt.Sprint(err)})
 	if err != nil {
 		return
 	}
 	keep := Keep{Torn: true}
 	for {
-		var o request
+		var o serverRequest
 		if in.Decode(&o) != nil {
 			return
 		}
@@ -129,9 +129,9 @@ func serve(backing, point, mode string) {
 				err = errno
 			}
 		case o.Wait > 0:
-			s.power.Lock()
+			s.powerMu.Lock()
 			s.journal.epoch = s.journal.epoch.Add(-o.Wait)
-			s.power.Unlock()
+			s.powerMu.Unlock()
 		case o.Rules != nil:
 			err = s.SetRules(*o.Rules)
 		case o.Unmount:
@@ -141,7 +141,7 @@ func serve(backing, point, mode string) {
 		}
 		var cpu unix.Timespec
 		_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &cpu)
-		_ = out.Encode(response{fmt.Sprint(err), s.Stats(), loss, time.Duration(cpu.Nano())})
+		_ = out.Encode(serverResponse{fmt.Sprint(err), s.Stats(), loss, time.Duration(cpu.Nano())})
 	}
 }
 
@@ -184,16 +184,16 @@ func newTestMount(t testing.TB, mode string) *testMount {
 	return m
 }
 
-func (m *testMount) readResponse() response {
+func (m *testMount) readResponse() serverResponse {
 	m.t.Helper()
-	var a response
+	var a serverResponse
 	if err := m.out.Decode(&a); err != nil || a.Error != "<nil>" {
 		m.t.Fatalf("server: %s %v", a.Error, err)
 	}
 	return a
 }
 
-func (m *testMount) roundTrip(o request) response {
+func (m *testMount) roundTrip(o serverRequest) serverResponse {
 	m.t.Helper()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -203,22 +203,22 @@ func (m *testMount) roundTrip(o request) response {
 	return m.readResponse()
 }
 
-func (m *testMount) send(o request) Stats { m.t.Helper(); return m.roundTrip(o).Stats }
+func (m *testMount) send(o serverRequest) Stats { m.t.Helper(); return m.roundTrip(o).Stats }
 
 // losePower simulates a power loss. torn is the share of each last write that survives; if it is negative, no write is
 // torn.
 func (m *testMount) losePower(torn float64) Loss {
 	m.t.Helper()
-	return m.roundTrip(request{Lose: true, Torn: torn}).Loss
+	return m.roundTrip(serverRequest{Lose: true, Torn: torn}).Loss
 }
 
 func (m *testMount) setDelay(op Op, add time.Duration) {
 	m.t.Helper()
-	m.send(request{Rules: &Rules{Delay: map[Op][]Delay{op: {{Add: add}}}}})
+	m.send(serverRequest{Rules: &Rules{Delay: map[Op][]Delay{op: {{Add: add}}}}})
 }
 
-func (m *testMount) heal()        { m.t.Helper(); m.send(request{Rules: &Rules{}}) }
-func (m *testMount) stats() Stats { m.t.Helper(); return m.send(request{}) }
+func (m *testMount) clearRules()  { m.t.Helper(); m.send(serverRequest{Rules: &Rules{}}) }
+func (m *testMount) stats() Stats { m.t.Helper(); return m.send(serverRequest{}) }
 
 func (m *testMount) path(name string) string { return filepath.Join(m.mountPoint, name) }
 
@@ -251,7 +251,7 @@ func createFile(t testing.TB, path string) *os.File {
 
 // Each operation waits once, for at least the delay, and only for a rule of its class. BenchmarkAccuracy measures the
 // excess.
-func TestDelayRuleDelaysEachOperationOfItsClassOnce(t *testing.T) {
+func TestDelayRuleDelaysEachMatchingOperationOnce(t *testing.T) {
 	m := newTestMount(t, "")
 	f := createFile(t, m.path("f"))
 	block := make([]byte, 4096)
@@ -336,7 +336,7 @@ func TestDelayRuleDelaysEachOperationOfItsClassOnce(t *testing.T) {
 					t.Errorf("%d delays by a rule for %s", count, tt.other)
 				}
 			}
-			m.heal()
+			m.clearRules()
 			if count, _ := delays(); count != 0 {
 				t.Errorf("%d delays after the heal", count)
 			}
@@ -354,7 +354,7 @@ func TestDelayRuleDelaysEachOperationOfItsClassOnce(t *testing.T) {
 }
 
 // The requested failure rate must be the rate that a program sees, both through the page cache and with O_DIRECT.
-func TestReadsFailAtRequestedRate(t *testing.T) {
+func TestReadErrorRuleFailsReadsAtRequestedRate(t *testing.T) {
 	m := newTestMount(t, "")
 	block := make([]byte, 4096)
 	if _, err := createFile(t, m.path("f")).WriteAt(block, 0); err != nil {
@@ -371,7 +371,7 @@ func TestReadsFailAtRequestedRate(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer f.Close()
-		m.send(request{Rules: &Rules{Seed: 3, Error: []Error{{ID: 1, Op: Read, Errno: syscall.EIO, Share: 0.3}}}})
+		m.send(serverRequest{Rules: &Rules{Seed: 3, Error: []Error{{ID: 1, Op: Read, Errno: syscall.EIO, Share: 0.3}}}})
 		const n = 600
 		failed := 0
 		for range n {
@@ -387,7 +387,7 @@ func TestReadsFailAtRequestedRate(t *testing.T) {
 		if got := float64(failed) / n; got < 0.2 || got > 0.4 {
 			t.Errorf("%s: %.0f %% of reads fail, want 30 %%", name, 100*got)
 		}
-		m.heal()
+		m.clearRules()
 		if _, err := f.ReadAt(aligned, 0); err != nil {
 			t.Errorf("%s, healed: %v", name, err)
 		}
@@ -395,7 +395,7 @@ func TestReadsFailAtRequestedRate(t *testing.T) {
 }
 
 // slowfs must behave like an ordinary file system, and mirror its changes in the backing directory.
-func TestOrdinaryFileSystemSemantics(t *testing.T) {
+func TestMountBehavesLikeAnOrdinaryFileSystem(t *testing.T) {
 	m := newTestMount(t, "")
 	f := createFile(t, m.path("f"))
 	check := func(what string, err error) {
@@ -629,7 +629,7 @@ func timeWALAppends(t testing.TB, dir string, n int) []time.Duration {
 	return ds
 }
 
-func TestBoltAndRaftWALRunOnSlowfs(t *testing.T) {
+func TestBoltAndRaftWALWorkOnTheMountAndSeeFsyncDelays(t *testing.T) {
 	for _, mode := range []string{"", "passthrough"} {
 		t.Run("slowfs "+mode, func(t *testing.T) {
 			m := newTestMount(t, mode)
@@ -662,7 +662,7 @@ func timeBoltPutsInSubdir(t testing.TB, dir string, n int) []time.Duration {
 	return timeBoltPuts(t, sub, n)
 }
 
-func TestDelayedFsyncsDoNotBlockWrites(t *testing.T) { runOnOrdinaryAndLean(t, checkWritesNotBlocked) }
+func TestDelayedFsyncsDoNotBlockWrites(t *testing.T) { runInBothServerModes(t, checkWritesNotBlocked) }
 
 func checkWritesNotBlocked(t *testing.T, m *testMount) {
 	f := createFile(t, m.path("f"))
@@ -680,7 +680,7 @@ func checkWritesNotBlocked(t *testing.T, m *testMount) {
 	if s := m.stats(); s.Waiting != waiting {
 		t.Errorf("%d fsyncs still wait after the writes, want %d", s.Waiting, waiting)
 	}
-	m.send(request{Rules: &Rules{Release: true}})
+	m.send(serverRequest{Rules: &Rules{Release: true}})
 	wg.Wait()
 }
 
@@ -703,7 +703,7 @@ func startSyncLoop(t *testing.T, m *testMount) *exec.Cmd {
 	return cmd
 }
 
-func TestKillingTheCallerEndsItsDelay(t *testing.T) {
+func TestKillingAProcessEndsItsDelayedFsync(t *testing.T) {
 	for _, interrupted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("interrupted before: %v", interrupted), func(t *testing.T) {
 			m := newTestMount(t, "")
@@ -730,7 +730,7 @@ func TestKillingTheCallerEndsItsDelay(t *testing.T) {
 	}
 }
 
-func TestReleaseRuleEndsPendingDelays(t *testing.T) {
+func TestDelayedFsyncContinuesAfterHealingUntilReleased(t *testing.T) {
 	m := newTestMount(t, "")
 	m.setDelay(Fsync, 30*time.Second)
 	f := createFile(t, m.path("f"))
@@ -740,13 +740,13 @@ func TestReleaseRuleEndsPendingDelays(t *testing.T) {
 	for m.stats().Waiting == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	m.heal()
+	m.clearRules()
 	select {
 	case d := <-done:
 		t.Errorf("healing alone ended a wait after %v", d)
 	case <-time.After(100 * time.Millisecond):
 	}
-	m.send(request{Rules: &Rules{Release: true}})
+	m.send(serverRequest{Rules: &Rules{Release: true}})
 	select {
 	case <-done:
 	case <-time.After(10 * time.Second):
@@ -787,14 +787,14 @@ func TestCallsFailWithENOTCONNAfterServerDies(t *testing.T) {
 	}
 }
 
-func TestUnmount(t *testing.T) {
+func TestUnmountEmptiesMountPointAndKeepsBackingFiles(t *testing.T) {
 	m := newTestMount(t, "")
 	f, err := os.Create(m.path("f"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	f.Close()
-	m.send(request{Unmount: true})
+	m.send(serverRequest{Unmount: true})
 	if es, err := os.ReadDir(m.mountPoint); err != nil || len(es) != 0 {
 		t.Errorf("after unmounting: %v, %v", es, err)
 	}
@@ -850,7 +850,7 @@ func TestFUSEDescriptorIsCloseOnExec(t *testing.T) {
 	}
 }
 
-func TestMountErrors(t *testing.T) {
+func TestMountFailsIfADirectoryIsMissing(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct{ name, backing, point string }{
 		{"no backing directory", filepath.Join(t.TempDir(), "none"), t.TempDir()},

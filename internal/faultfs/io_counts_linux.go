@@ -14,14 +14,14 @@ const maxOpenIOFiles = 64
 
 // threadIOReader reads the I/O accounting of threads. It keeps their files in /proc open, because opening a file costs
 // several times as much as reading it. The zero value is ready to use.
-type ioCounts struct {
+type threadIOReader struct {
 	mu    sync.Mutex
 	files map[uint32]*os.File // by thread ID; a file is removed from the map while it is being read
 }
 
 // completedCalls returns a thread's counts of completed reads and writes, as text. ok is false on a kernel without
 // CONFIG_TASK_IO_ACCOUNTING, where each FUSE request then counts as a separate system call.
-func (c *ioCounts) completedCalls(tid uint32) (done string, ok bool) {
+func (c *threadIOReader) completedCalls(tid uint32) (done string, ok bool) {
 	if f := c.takeFile(tid); f != nil {
 		if done, ok := c.read(tid, f); ok { // the read fails if the ID has been reused by another thread
 			return done, true
@@ -35,7 +35,7 @@ func (c *ioCounts) completedCalls(tid uint32) (done string, ok bool) {
 	return c.read(tid, f)
 }
 
-func (c *ioCounts) takeFile(tid uint32) *os.File {
+func (c *threadIOReader) takeFile(tid uint32) *os.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f := c.files[tid]
@@ -44,7 +44,7 @@ func (c *ioCounts) takeFile(tid uint32) *os.File {
 }
 
 // read reads the counts from a thread's file. It keeps the file open for the next read, or closes it on failure.
-func (c *ioCounts) read(tid uint32, f *os.File) (done string, ok bool) {
+func (c *threadIOReader) read(tid uint32, f *os.File) (done string, ok bool) {
 	var text [256]byte
 	_, _ = unix.Pread(int(f.Fd()), text[:], 0) // on error text stays empty, which is handled below
 	from, to := bytes.Index(text[:], []byte("syscr:")), bytes.Index(text[:], []byte("read_bytes:"))
@@ -56,7 +56,7 @@ func (c *ioCounts) read(tid uint32, f *os.File) (done string, ok bool) {
 	return string(text[from:to]), true
 }
 
-func (c *ioCounts) storeFile(tid uint32, f *os.File) {
+func (c *threadIOReader) storeFile(tid uint32, f *os.File) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.files == nil || len(c.files) == maxOpenIOFiles {
@@ -72,4 +72,4 @@ func (c *ioCounts) storeFile(tid uint32, f *os.File) {
 }
 
 // threadIO reads the I/O accounting of calling threads for all mounts of this process.
-var threadIO ioCounts
+var threadIO threadIOReader

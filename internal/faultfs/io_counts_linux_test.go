@@ -8,13 +8,13 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestIOCountsHandlesReusedThreadID(t *testing.T) {
+func TestThreadIOCountsAreReadableAfterThreadIDIsReused(t *testing.T) {
 	needs.Host(t, needs.File("/proc/self/io"))
 	ended := exec.Command("sleep", "60")
 	if err := ended.Start(); err != nil {
 		t.Fatal(err)
 	}
-	var c ioCounts
+	var c threadIOReader
 	_, ok := c.completedCalls(uint32(ended.Process.Pid))
 	_ = ended.Process.Kill()
 	_ = ended.Wait()

@@ -30,13 +30,13 @@ import (
 // Modes, owners and times are never rolled back. The names of probe files are always durable, and a probe's fsync
 // covers only the probe's own bytes: measuring must not change what a node loses.
 type journal struct {
-	root             int // descriptor of the backing directory
+	rootFD           int // descriptor of the backing directory
 	tracksTornWrites bool
 	// strictModel is set if the journal also keeps committed name changes until their directory is synced.
-	strict   bool
-	zeroFill bool // the power loss in progress keeps file sizes, so lost appends read as zeros
-	lean     bool // never sync the backing files; see [Options.Lean]
-	epoch    time.Time
+	strictModel     bool
+	zeroFill        bool // the power loss in progress keeps file sizes, so lost appends read as zeros
+	skipBackingSync bool // never sync the backing files; see [Options.Lean]
+	epoch           time.Time
 
 	lastExpiry       atomic.Int64  // when expire last ran, in nanoseconds since epoch
 	imageBytes       atomic.Int64  // total size of the saved old file contents in memory
@@ -57,9 +57,9 @@ type journal struct {
 // Linux also makes changes durable without an fsync. These are its default timings for committing the file system's
 // journal, and for writing back dirty pages.
 const (
-	commitAfter       = 30 * time.Second // as on xfs and btrfs; ext4 commits after 5 s
-	expireAfter       = 30 * time.Second // vm.dirty_expire_centisecs
-	writeBackInterval = 5 * time.Second  // vm.dirty_writeback_centisecs
+	journalCommitAge   = 30 * time.Second // as on xfs and btrfs; ext4 commits after 5 s
+	dirtyPageExpiryAge = 30 * time.Second // vm.dirty_expire_centisecs
+	writeBackInterval  = 5 * time.Second  // vm.dirty_writeback_centisecs
 )
 
 // Size limits of a journal. Changes beyond them are made durable, as by a kernel that is short of memory;
@@ -93,7 +93,7 @@ type Loss struct {
 
 func newJournal(root int, k Keep) (*journal, error) {
 	j := &journal{
-		root: root, tracksTornWrites: k.Torn, strict: k.Names, epoch: time.Now(),
+		rootFD: root, tracksTornWrites: k.Torn, strictModel: k.Names, epoch: time.Now(),
 		nameChangeSeq: map[uint64]uint64{}, attrChangeSeq: map[uint64]uint64{}, files: map[uint64]*dirtyFile{},
 	}
 	if err := os.RemoveAll(j.path(Trash)); err != nil {
@@ -106,16 +106,16 @@ func newJournal(root int, k Keep) (*journal, error) {
 }
 
 // enableLossKinds makes the journal also record what the kinds of power loss in k need, from now on.
-func (j *journal) enable(k Keep) {
+func (j *journal) enableLossKinds(k Keep) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.tracksTornWrites = j.tracksTornWrites || k.Torn
-	j.strict = j.strict || k.Names
+	j.strictModel = j.strictModel || k.Names
 }
 
 // sync calls f to sync a file or directory, and then marks the changes that this covers as durable. nodeOwned is false
 // for the sync of a probe's file, which makes no name changes durable.
-func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscall.Errno) syscall.Errno {
+func (j *journal) sync(ino uint64, nodeOwned, dataOnly bool, f func(dirty bool) syscall.Errno) syscall.Errno {
 	j.mu.Lock()
 	u := j.files[ino]
 	seq := j.seq
@@ -124,7 +124,7 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscal
 	var upTo *generation // the newest generation that f covers
 	if u != nil {
 		var allocated bool
-		upTo, allocated = u.seal()
+		upTo, allocated = u.sealGenerations()
 		commits = commits || allocated || (upTo != nil && !dataOnly) // a write changes the file's mtime
 	}
 	if errno := f(upTo != nil || commits); errno != 0 {
@@ -132,10 +132,10 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscal
 	}
 	if upTo != nil {
 		u.mu.Lock()
-		j.dropGenerations(u, slices.Index(u.gens, upTo)+1)
+		j.dropGenerations(u, slices.Index(u.generations, upTo)+1)
 		u.mu.Unlock()
 	}
-	if !own {
+	if !nodeOwned {
 		return 0
 	}
 	j.mu.Lock()
@@ -147,7 +147,7 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscal
 		j.seq++
 		j.attrChangeSeq[ino] = j.seq
 	}
-	if j.strict && u == nil {
+	if j.strictModel && u == nil {
 		j.applyDirSync(ino, seq)
 	}
 	return 0
@@ -198,7 +198,7 @@ func (j *journal) commit(seq uint64) {
 	done := func(_, at uint64) bool { return at <= seq }
 	maps.DeleteFunc(j.nameChangeSeq, done)
 	maps.DeleteFunc(j.attrChangeSeq, done)
-	if !j.strict {
+	if !j.strictModel {
 		j.makeNamesDurable(seq)
 	}
 }
@@ -219,7 +219,7 @@ func (j *journal) expire() {
 	defer j.mu.Unlock()
 	now := time.Since(j.epoch)
 	for _, o := range slices.Backward(j.nameChanges) {
-		if now-o.at >= commitAfter {
+		if now-o.recordedAt >= journalCommitAge {
 			j.commit(o.seq)
 			break
 		}
@@ -233,11 +233,11 @@ func (j *journal) expire() {
 		u.mu.Lock()
 		// A probe's bytes never become durable with time. The probe verifies the power loss with bytes that it never
 		// syncs, and they must be lost however long the fault takes to start.
-		for u.nodeOwned && len(u.gens) > 0 && now-u.gens[0].began >= expireAfter+writeBackInterval {
+		for u.nodeOwned && len(u.generations) > 0 && now-u.generations[0].startTime >= dirtyPageExpiryAge+writeBackInterval {
 			j.dropGenerations(u, 1)
 		}
-		if len(u.gens) == 0 || (!u.nodeOwned && u.isUnlinked()) {
-			j.release(ino, u)
+		if len(u.generations) == 0 || (!u.nodeOwned && u.isUnlinked()) {
+			j.releaseFile(ino, u)
 		}
 		u.mu.Unlock()
 	}
@@ -249,7 +249,7 @@ func (j *journal) losePower(strict bool) (loss Loss, err error) {
 	j.expire()
 	var errs []error
 	for _, u := range j.files {
-		if len(u.gens) == 0 || u.isUnlinked() {
+		if len(u.generations) == 0 || u.isUnlinked() {
 			continue
 		}
 		lost, err := j.rollBack(u, &loss, u.undoAll)
@@ -264,7 +264,7 @@ func (j *journal) losePower(strict bool) (loss Loss, err error) {
 		}
 	}
 	slices.Sort(loss.Unsynced)
-	n := j.countUpTo(j.committedSeq)
+	n := j.countNameChangesUpTo(j.committedSeq)
 	undone := j.nameChanges[n:]
 	loss.Default = loss.Own + len(changedPaths(undone))
 	if strict {
@@ -272,19 +272,19 @@ func (j *journal) losePower(strict bool) (loss Loss, err error) {
 	}
 	loss.Names = len(undone)
 	loss.Own += len(undone)
-	return j.finishLoss(loss, append(errs, j.undo(undone)))
+	return j.finishLoss(loss, append(errs, j.undoNameChanges(undone)))
 }
 
 // tearLastWrites simulates a power loss that keeps only the given share of each file's last write, if that write is not
 // durable. Everything else survives.
-func (j *journal) tear(share float64) (loss Loss, err error) {
+func (j *journal) tearLastWrites(share float64) (loss Loss, err error) {
 	j.expire()
 	var errs []error
 	for _, u := range j.files {
-		if u.last == nil {
+		if u.lastWrite == nil {
 			continue
 		}
-		lost, err := j.rollBack(u, &loss, func() (int64, error) { return u.tear(share) })
+		lost, err := j.rollBack(u, &loss, func() (int64, error) { return u.tearLastWrite(share) })
 		errs = append(errs, err)
 		loss.Files++
 		loss.Torn++
@@ -299,7 +299,7 @@ func (j *journal) tear(share float64) (loss Loss, err error) {
 // rollBack calls undo and syncs the file. If j.zeroFill is set and undo has shortened the file, rollBack extends it to
 // its former size.
 func (j *journal) rollBack(u *dirtyFile, loss *Loss, undo func() (int64, error)) (lost int64, err error) {
-	defer func() { err = errors.Join(err, j.flush(u)) }()
+	defer func() { err = errors.Join(err, j.syncBackingFile(u)) }()
 	if !j.zeroFill {
 		return undo()
 	}
@@ -330,19 +330,19 @@ func (j *journal) finishLoss(loss Loss, errs []error) (Loss, error) {
 
 // nameOf returns the path of a file below the root, or false if the file was removed.
 func (j *journal) nameOf(u *dirtyFile) (string, bool) {
-	root, _ := os.Readlink(procFD(j.root))
+	root, _ := os.Readlink(procFD(j.rootFD))
 	name, _ := os.Readlink(procFD(u.fd))
 	name, ok := strings.CutPrefix(name, root+"/")
 	return name, ok && !strings.HasPrefix(name, Trash) && !strings.HasSuffix(name, " (deleted)")
 }
 
 // path converts a name below the root to a path that this process can open.
-func (j *journal) path(name string) string { return path.Join(procFD(j.root), name) }
+func (j *journal) path(name string) string { return path.Join(procFD(j.rootFD), name) }
 
 func procFD(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
 
 // errnoOf returns the errno that err wraps, 0 for nil, or EIO for any other error.
-func fsErrno(err error) syscall.Errno {
+func errnoOf(err error) syscall.Errno {
 	if err == nil {
 		return 0
 	}

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// crashPoints is the number of power losses that a test simulates.
-const crashPoints = 200
+// powerLossesPerTest is the number of power losses that a test simulates.
+const powerLossesPerTest = 200
 
 // readTree returns the contents of every file below dir by relative path, with "" for a directory.
 func readTree(t *testing.T, dir string) map[string]string {
@@ -64,10 +64,10 @@ func syncDir(t *testing.T, dir string) {
 // were synced. An fsync that was in progress may or may not have taken effect.
 func TestPowerLossKeepsOnlySyncedBytesOfConcurrentWriters(t *testing.T) {
 	m := newTestMount(t, "")
-	m.send(request{Arm: true})
+	m.send(serverRequest{Arm: true})
 	const writers, record = 4, 100
 	lostAny := false
-	for point := range crashPoints {
+	for point := range powerLossesPerTest {
 		rng := rand.New(rand.NewPCG(2, uint64(point)))
 		var wg sync.WaitGroup
 		var synced, syncing [writers]atomic.Int64
@@ -125,9 +125,9 @@ func TestPowerLossKeepsOnlySyncedBytesOfConcurrentWriters(t *testing.T) {
 }
 
 // A prefix of whole sectors of the last write survives, and so do all earlier writes.
-func TestTornWrite(t *testing.T) {
+func TestTornWriteKeepsWholeSectorsOfTheLastWrite(t *testing.T) {
 	m := newTestMount(t, "")
-	m.send(request{Arm: true})
+	m.send(serverRequest{Arm: true})
 	a, b, c := bytes.Repeat([]byte("a"), 8192), bytes.Repeat([]byte("b"), 1000), bytes.Repeat([]byte("c"), 4096)
 	f := createFile(t, m.path("f"))
 	for _, err := range []error{

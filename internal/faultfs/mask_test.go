@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestMaskPath(t *testing.T) {
+func TestMaskPathReplacesNumbersAndRandomWordsWithWildcards(t *testing.T) {
 	for file, want := range map[string]string{
 		"member/wal/0000000000000001-00000000000003e8.wal": "member/wal/*-*.wal",
 		"jetstream/$SYS/_js_/S-R3F-UhfZEXBG/msgs/1.blk":    "jetstream/$SYS/_js_/S-R*F-*/msgs/*.blk",
@@ -22,7 +22,7 @@ func TestMaskPath(t *testing.T) {
 	}
 }
 
-func TestMostRandomWordsAreMasked(t *testing.T) {
+func TestMostRandomFileSuffixesBecomeWildcards(t *testing.T) {
 	const alphabet, tries = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ", 2000
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, length := range []int{6, 8, 22} {

@@ -17,25 +17,25 @@ import (
 
 // A referenceModel makes random file system calls in a directory, and tracks what must survive a power loss according
 // to POSIX and to the manual's fault reference. It shares no code with the journal.
-type model struct {
+type referenceModel struct {
 	t      *testing.T
 	rng    *rand.Rand
 	dir    string
 	syncfs func()
 	calls  []string
 
-	history        []snapshot // the state of the tree after each name change
-	committedIndex int        // index in history of the latest state that the default durability model keeps
-	dirSyncIndex   int        // index in history at the latest directory fsync; ext4 commits even if the directory is unchanged
+	history        []treeSnapshot // the state of the tree after each name change
+	committedIndex int            // index in history of the latest state that the default durability model keeps
+	dirSyncIndex   int            // index in history at the latest directory fsync; ext4 commits even if the directory is unchanged
 
-	dirtyMtimes map[*inode]bool // files whose data was synced, but whose mtime is not committed
+	dirtyMtimes map[*modelInode]bool // files whose data was synced, but whose mtime is not committed
 }
 
 // A treeSnapshot maps every path of a tree to its inode. The root's path is "".
-type snapshot map[string]*inode
+type treeSnapshot map[string]*modelInode
 
 // A modelInode is the state of a file, directory or symbolic link in a referenceModel.
-type inode struct {
+type modelInode struct {
 	dir  bool
 	link string // target of a symbolic link
 
@@ -45,12 +45,12 @@ type inode struct {
 	allocChanged      bool   // the file's size or blocks changed since its last fsync
 	lastNameChange    int    // index in history of the latest change of the inode's names or directory entries
 
-	syncedEntries map[string]*inode // a directory's entries that were synced and not changed since
+	syncedEntries map[string]*modelInode // a directory's entries that were synced and not changed since
 }
 
-func newModel(t *testing.T, seed uint64, dir string, syncfs func()) *model {
-	m := &model{t: t, rng: rand.New(rand.NewPCG(1, seed)), dir: dir, syncfs: syncfs}
-	m.history = []snapshot{{"": {dir: true}}}
+func newReferenceModel(t *testing.T, seed uint64, dir string, syncfs func()) *referenceModel {
+	m := &referenceModel{t: t, rng: rand.New(rand.NewPCG(1, seed)), dir: dir, syncfs: syncfs}
+	m.history = []treeSnapshot{{"": {dir: true}}}
 	m.must(os.Mkdir(dir, 0o755))
 	syncfs()
 	m.commitAll()
@@ -60,23 +60,25 @@ func newModel(t *testing.T, seed uint64, dir string, syncfs func()) *model {
 	return m
 }
 
-func (m *model) must(err error) {
+func (m *referenceModel) must(err error) {
 	m.t.Helper()
 	if err != nil {
 		m.t.Fatalf("%v, after %s", err, m)
 	}
 }
 
-func (m *model) String() string { return strings.Join(m.calls, "; ") }
+func (m *referenceModel) String() string { return strings.Join(m.calls, "; ") }
 
-func (m *model) log(format string, a ...any) { m.calls = append(m.calls, fmt.Sprintf(format, a...)) }
-func (m *model) current() snapshot           { return m.history[len(m.history)-1] }
-func (m *model) absPath(p string) string     { return path.Join(m.dir, p) }
-func parent(p string) string                 { return strings.TrimPrefix(path.Dir("/"+p), "/") }
-func isAtOrBelow(p, dir string) bool         { return dir == "" || p == dir || strings.HasPrefix(p, dir+"/") }
+func (m *referenceModel) log(format string, a ...any) {
+	m.calls = append(m.calls, fmt.Sprintf(format, a...))
+}
+func (m *referenceModel) current() treeSnapshot   { return m.history[len(m.history)-1] }
+func (m *referenceModel) absPath(p string) string { return path.Join(m.dir, p) }
+func parentDir(p string) string                   { return strings.TrimPrefix(path.Dir("/"+p), "/") }
+func isAtOrBelow(p, dir string) bool              { return dir == "" || p == dir || strings.HasPrefix(p, dir+"/") }
 
 // pickRandomPath returns a random path for which fits is true, and its inode. The inode is nil if no path fits.
-func (m *model) pick(fits func(string, *inode) bool) (string, *inode) {
+func (m *referenceModel) pickRandomPath(fits func(string, *modelInode) bool) (string, *modelInode) {
 	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(m.current())),
 		func(p string) bool { return !fits(p, m.current()[p]) })
 	if len(paths) == 0 {
@@ -86,18 +88,18 @@ func (m *model) pick(fits func(string, *inode) bool) (string, *inode) {
 	return p, m.current()[p]
 }
 
-func (m *model) isEmptyDir(dir string) bool {
-	_, in := m.pick(func(p string, _ *inode) bool { return p != dir && isAtOrBelow(p, dir) })
+func (m *referenceModel) isEmptyDir(dir string) bool {
+	_, in := m.pickRandomPath(func(p string, _ *modelInode) bool { return p != dir && isAtOrBelow(p, dir) })
 	return in == nil
 }
 
 // recordNameChange appends a snapshot, modified by f, for a call that changed the entries at the given paths.
-func (m *model) recordNameChange(f func(next snapshot), paths ...string) {
+func (m *referenceModel) recordNameChange(f func(next treeSnapshot), paths ...string) {
 	next := maps.Clone(m.current())
 	f(next)
 	for _, p := range paths {
-		delete(next[parent(p)].syncedEntries, path.Base(p))
-		for _, in := range []*inode{next[parent(p)], m.current()[p], next[p]} {
+		delete(next[parentDir(p)].syncedEntries, path.Base(p))
+		for _, in := range []*modelInode{next[parentDir(p)], m.current()[p], next[p]} {
 			if in != nil {
 				in.lastNameChange = len(m.history)
 			}
@@ -107,7 +109,7 @@ func (m *model) recordNameChange(f func(next snapshot), paths ...string) {
 }
 
 // copySubtree copies a subtree of the current snapshot to a new path in next.
-func (m *model) move(next snapshot, from, to string) {
+func (m *referenceModel) copySubtree(next treeSnapshot, from, to string) {
 	for p, in := range m.current() {
 		if isAtOrBelow(p, from) {
 			next[to+p[len(from):]] = in
@@ -115,7 +117,7 @@ func (m *model) move(next snapshot, from, to string) {
 	}
 }
 
-func (in *inode) write(off int, data []byte) {
+func (in *modelInode) write(off int, data []byte) {
 	end := off + len(data)
 	in.written, in.allocChanged = true, in.allocChanged || end > len(in.contents)
 	for at := off; at < min(end, len(in.contents)); at = (at/4096 + 1) * 4096 {
@@ -127,14 +129,14 @@ func (in *inode) write(off int, data []byte) {
 	clear(in.posixGuaranteed[min(off, len(in.posixGuaranteed)):min(end, len(in.posixGuaranteed))])
 }
 
-func (in *inode) resize(size int) {
+func (in *modelInode) resize(size int) {
 	in.written, in.allocChanged = true, true
 	in.contents = append(in.contents, make([]byte, max(size-len(in.contents), 0))...)[:size]
 	in.posixGuaranteed = in.posixGuaranteed[:min(size, len(in.posixGuaranteed))]
 }
 
 // sync records an fsync of the inode, or an fdatasync if dataOnly is set.
-func (m *model) sync(in *inode, dataOnly bool) {
+func (m *referenceModel) sync(in *modelInode, dataOnly bool) {
 	commits := in.lastNameChange > m.committedIndex || in.allocChanged ||
 		(!dataOnly && (in.written || m.dirtyMtimes[in]))
 	if commits {
@@ -149,48 +151,48 @@ func (m *model) sync(in *inode, dataOnly bool) {
 	m.markDurable(in)
 }
 
-func (m *model) commitAll() {
-	m.committedIndex, m.dirtyMtimes = len(m.history)-1, map[*inode]bool{}
+func (m *referenceModel) commitAll() {
+	m.committedIndex, m.dirtyMtimes = len(m.history)-1, map[*modelInode]bool{}
 }
 
-func (m *model) markDurable(in *inode) {
+func (m *referenceModel) markDurable(in *modelInode) {
 	in.durable, in.posixGuaranteed, in.written, in.allocChanged = bytes.Clone(in.contents), bytes.Clone(in.contents), false, false
-	in.syncedEntries = map[string]*inode{}
+	in.syncedEntries = map[string]*modelInode{}
 	for p, child := range m.current() {
-		if p != "" && m.current()[parent(p)] == in {
+		if p != "" && m.current()[parentDir(p)] == in {
 			in.syncedEntries[path.Base(p)] = child
 		}
 	}
 }
 
-func (m *model) withFile(p string, flags int, f func(fd int) error) {
+func (m *referenceModel) withFile(p string, flags int, f func(fd int) error) {
 	m.t.Helper()
 	fd, err := unix.Open(m.absPath(p), flags|unix.O_CLOEXEC, 0o644)
 	m.must(err)
 	m.must(errors.Join(f(fd), unix.Close(fd)))
 }
 
-func (m *model) randomData() []byte {
+func (m *referenceModel) randomData() []byte {
 	return bytes.Repeat([]byte{byte(1 + m.rng.IntN(255))}, 1+m.rng.IntN(9000))
 }
 
-func (m *model) makeRandomCall() {
-	p, file := m.pick(func(_ string, in *inode) bool { return !in.dir && in.link == "" })
-	d, dir := m.pick(func(_ string, in *inode) bool { return in.dir })
+func (m *referenceModel) makeRandomCall() {
+	p, file := m.pickRandomPath(func(_ string, in *modelInode) bool { return !in.dir && in.link == "" })
+	d, dir := m.pickRandomPath(func(_ string, in *modelInode) bool { return in.dir })
 	switch op := m.rng.IntN(40); {
 	case op < 8 || file == nil:
 		m.create(path.Join(d, fmt.Sprint("n", m.rng.IntN(6))), p, file)
 	case op < 16:
 		m.rename(path.Join(d, fmt.Sprint("n", m.rng.IntN(6))))
 	case op < 19:
-		p, in := m.pick(func(p string, _ *inode) bool { return p != "" })
+		p, in := m.pickRandomPath(func(p string, _ *modelInode) bool { return p != "" })
 		if m.isEmptyDir(p) && in != nil {
 			m.log("remove %s", p)
 			m.must(os.Remove(m.absPath(p)))
-			m.recordNameChange(func(next snapshot) { delete(next, p) }, p)
+			m.recordNameChange(func(next treeSnapshot) { delete(next, p) }, p)
 		}
 	case op < 31:
-		m.modify(p, file)
+		m.modifyRandomly(p, file)
 	case op < 35:
 		dataOnly := m.rng.IntN(2) == 0
 		m.log("fsync %s (data only: %v)", p, dataOnly)
@@ -211,11 +213,11 @@ func (m *model) makeRandomCall() {
 }
 
 // create creates a file, directory or symbolic link at the path to, or a hard link to an existing file.
-func (m *model) create(to, from string, file *inode) {
+func (m *referenceModel) create(to, from string, file *modelInode) {
 	if m.current()[to] != nil {
 		return
 	}
-	in := &inode{}
+	in := &modelInode{}
 	switch how := m.rng.IntN(10); {
 	case how < 3:
 		m.log("mkdir %s", to)
@@ -232,7 +234,7 @@ func (m *model) create(to, from string, file *inode) {
 	case how == 5:
 		m.log("O_TMPFILE, write, fsync, link %s", to)
 		data := m.randomData()
-		m.withFile(parent(to), unix.O_TMPFILE|unix.O_WRONLY, func(fd int) error {
+		m.withFile(parentDir(to), unix.O_TMPFILE|unix.O_WRONLY, func(fd int) error {
 			return errors.Join(writeFull(fd, data, 0), unix.Fsync(fd),
 				unix.Linkat(unix.AT_FDCWD, procFD(fd), unix.AT_FDCWD, m.absPath(to), unix.AT_SYMLINK_FOLLOW))
 		})
@@ -242,11 +244,11 @@ func (m *model) create(to, from string, file *inode) {
 		m.log("create %s", to)
 		m.withFile(to, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY, func(int) error { return nil })
 	}
-	m.recordNameChange(func(next snapshot) { next[to] = in }, to)
+	m.recordNameChange(func(next treeSnapshot) { next[to] = in }, to)
 }
 
-func (m *model) rename(to string) {
-	from, in := m.pick(func(p string, _ *inode) bool { return !isAtOrBelow(to, p) && !isAtOrBelow(p, to) })
+func (m *referenceModel) rename(to string) {
+	from, in := m.pickRandomPath(func(p string, _ *modelInode) bool { return !isAtOrBelow(to, p) && !isAtOrBelow(p, to) })
 	existing := m.current()[to]
 	exchange := existing != nil && m.rng.IntN(3) == 0
 	if in == nil || in == existing || (!exchange && existing != nil && (in.dir != existing.dir || !m.isEmptyDir(to))) {
@@ -255,16 +257,16 @@ func (m *model) rename(to string) {
 	m.log("rename %s %s (exchange: %v)", from, to, exchange)
 	flags := map[bool]uint{true: unix.RENAME_EXCHANGE}[exchange]
 	m.must(unix.Renameat2(unix.AT_FDCWD, m.absPath(from), unix.AT_FDCWD, m.absPath(to), flags))
-	m.recordNameChange(func(next snapshot) {
-		maps.DeleteFunc(next, func(p string, _ *inode) bool { return isAtOrBelow(p, from) || isAtOrBelow(p, to) })
-		if m.move(next, from, to); exchange {
-			m.move(next, to, from)
+	m.recordNameChange(func(next treeSnapshot) {
+		maps.DeleteFunc(next, func(p string, _ *modelInode) bool { return isAtOrBelow(p, from) || isAtOrBelow(p, to) })
+		if m.copySubtree(next, from, to); exchange {
+			m.copySubtree(next, to, from)
 		}
 	}, from, to)
 }
 
-// modify changes a file's bytes or size.
-func (m *model) modify(p string, file *inode) {
+// modifyRandomly changes a file's bytes or size.
+func (m *referenceModel) modifyRandomly(p string, file *modelInode) {
 	off, data := m.rng.IntN(len(file.contents)+2000), m.randomData()
 	if len(file.contents) > 0 && m.rng.IntN(3) == 0 { // stay within the file, so that the write only overwrites
 		off = m.rng.IntN(len(file.contents))

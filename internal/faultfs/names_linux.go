@@ -25,10 +25,10 @@ const Trash = ".slowfs-undo"
 // all.
 type nameChange struct {
 	seq        uint64
-	at         time.Duration
-	edits      []edit // one edit, or two for a rename: the old name, then the new name
-	exchange   bool   // the call was a rename with RENAME_EXCHANGE
-	mkdir      bool
+	recordedAt time.Duration
+	edits      []entryEdit // one edit, or two for a rename: the old name, then the new name
+	isExchange bool        // the call was a rename with RENAME_EXCHANGE
+	isMkdir    bool
 	movesDir   bool   // the call moved a directory to another parent
 	trashPath  string // path in the [Trash] directory of the inode that the last edit removed or replaced, or ""
 	trashBytes int64  // disk space that the inode at trashPath takes
@@ -37,21 +37,21 @@ type nameChange struct {
 
 // An entryEdit is the change of one directory entry from one inode to another. Inode 0 means that the entry does not
 // exist.
-type edit struct {
-	entry
-	path          string // the entry's path below the root at the time of the edit
-	before, after uint64
-	synced        bool // the entry's directory was synced after the edit
+type entryEdit struct {
+	dirEntry
+	path           string // the entry's path below the root at the time of the edit
+	oldIno, newIno uint64
+	synced         bool // the entry's directory was synced after the edit
 }
 
 // A dirEntry is a name in a directory. It identifies the directory by inode, because the path may change.
-type entry struct {
+type dirEntry struct {
 	dir  uint64
 	name string
 }
 
-func newEdit(dir uint64, name string, before, after uint64) edit {
-	return edit{entry: entry{dir, path.Base(name)}, path: name, before: before, after: after}
+func newEntryEdit(dir uint64, name string, before, after uint64) entryEdit {
+	return entryEdit{dirEntry: dirEntry{dir, path.Base(name)}, path: name, oldIno: before, newIno: after}
 }
 
 // The methods create, remove and rename each make a change and record how to roll it back. Paths are below the root.
@@ -65,7 +65,7 @@ func (j *journal) create(
 	defer j.mu.Unlock()
 	ino, errno := f()
 	if errno == 0 {
-		j.record(&nameChange{edits: []edit{newEdit(dir, name, 0, ino)}, mkdir: mkdir})
+		j.recordNameChange(&nameChange{edits: []entryEdit{newEntryEdit(dir, name, 0, ino)}, isMkdir: mkdir})
 	}
 	return errno
 }
@@ -76,14 +76,14 @@ func (j *journal) remove(dir uint64, name string) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	var st unix.Stat_t
-	if err := unix.Fstatat(j.root, name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+	if err := unix.Fstatat(j.rootFD, name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return err
 	}
-	o := &nameChange{edits: []edit{newEdit(dir, name, st.Ino, 0)}}
+	o := &nameChange{edits: []entryEdit{newEntryEdit(dir, name, st.Ino, 0)}}
 	if err := j.moveToTrash(o, name, &st); err != nil {
 		return err
 	}
-	j.record(o)
+	j.recordNameChange(o)
 	return nil
 }
 
@@ -93,44 +93,44 @@ func (j *journal) rename(dirs [2]uint64, from, to string, flags uint) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	var source, target unix.Stat_t
-	if err := unix.Fstatat(j.root, from, &source, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+	if err := unix.Fstatat(j.rootFD, from, &source, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return err
 	}
-	if err := unix.Fstatat(j.root, to, &target, unix.AT_SYMLINK_NOFOLLOW); err != nil && !errors.Is(err, unix.ENOENT) {
+	if err := unix.Fstatat(j.rootFD, to, &target, unix.AT_SYMLINK_NOFOLLOW); err != nil && !errors.Is(err, unix.ENOENT) {
 		return err
 	}
 	o := &nameChange{
-		edits:    []edit{newEdit(dirs[0], from, source.Ino, 0), newEdit(dirs[1], to, target.Ino, source.Ino)},
-		exchange: flags&unix.RENAME_EXCHANGE != 0,
-		movesDir: dirs[0] != dirs[1] && (isDir(&source) || isDir(&target)),
+		edits:      []entryEdit{newEntryEdit(dirs[0], from, source.Ino, 0), newEntryEdit(dirs[1], to, target.Ino, source.Ino)},
+		isExchange: flags&unix.RENAME_EXCHANGE != 0,
+		movesDir:   dirs[0] != dirs[1] && (isDir(&source) || isDir(&target)),
 	}
 	var err error
 	switch {
 	case flags&unix.RENAME_WHITEOUT != 0:
 		return unix.EINVAL
 	case target.Ino == source.Ino: // both names refer to the same file, so the rename changes nothing
-		return unix.Renameat2(j.root, from, j.root, to, flags)
-	case o.exchange:
-		o.edits[0].after = target.Ino
+		return unix.Renameat2(j.rootFD, from, j.rootFD, to, flags)
+	case o.isExchange:
+		o.edits[0].newIno = target.Ino
 	case target.Ino == 0, flags&unix.RENAME_NOREPLACE != 0:
 	case isDir(&target):
 		err = j.moveToTrash(o, to, &target)
 	default: // keep the replaced file with a hard link, so that its name never disappears
 		j.assignTrashPath(o, &target)
-		err = unix.Linkat(j.root, to, j.root, o.trashPath, 0)
+		err = unix.Linkat(j.rootFD, to, j.rootFD, o.trashPath, 0)
 	}
 	if err != nil {
 		return err
 	}
-	if err := unix.Renameat2(j.root, from, j.root, to, flags); err != nil {
+	if err := unix.Renameat2(j.rootFD, from, j.rootFD, to, flags); err != nil {
 		if o.trashPath != "" && isDir(&target) {
-			_ = unix.Renameat(j.root, o.trashPath, j.root, to)
+			_ = unix.Renameat(j.rootFD, o.trashPath, j.rootFD, to)
 		} else if o.trashPath != "" {
-			_ = unix.Unlinkat(j.root, o.trashPath, 0)
+			_ = unix.Unlinkat(j.rootFD, o.trashPath, 0)
 		}
 		return err
 	}
-	j.record(o)
+	j.recordNameChange(o)
 	return nil
 }
 
@@ -159,52 +159,52 @@ func (j *journal) moveToTrash(o *nameChange, name string, st *unix.Stat_t) error
 		}
 	}
 	j.assignTrashPath(o, st)
-	return unix.Renameat(j.root, name, j.root, o.trashPath)
+	return unix.Renameat(j.rootFD, name, j.rootFD, o.trashPath)
 }
 
 // recordNameChange appends a name change to the journal. The caller holds j.mu, as for all methods below.
-func (j *journal) record(o *nameChange) {
+func (j *journal) recordNameChange(o *nameChange) {
 	j.seq++
 	o.seq = j.seq
-	o.at = time.Since(j.epoch)
+	o.recordedAt = time.Since(j.epoch)
 	for _, e := range o.edits {
 		j.nameChangeSeq[e.dir] = o.seq
-		j.nameChangeSeq[e.before] = o.seq
-		j.nameChangeSeq[e.after] = o.seq
+		j.nameChangeSeq[e.oldIno] = o.seq
+		j.nameChangeSeq[e.newIno] = o.seq
 	}
 	j.trashBytes += o.trashBytes
 	j.nameChanges = append(j.nameChanges, o)
 }
 
 // countNameChangesUpTo returns the number of name changes with a sequence number of at most seq.
-func (j *journal) countUpTo(seq uint64) int {
+func (j *journal) countNameChangesUpTo(seq uint64) int {
 	return sort.Search(len(j.nameChanges), func(i int) bool { return j.nameChanges[i].seq > seq })
 }
 
 // makeNamesDurable makes the name changes up to seq durable, in both the default and the strict durability model.
 func (j *journal) makeNamesDurable(seq uint64) {
-	n := j.countUpTo(seq)
+	n := j.countNameChangesUpTo(seq)
 	for _, o := range j.nameChanges[:n] {
-		j.discardUndo(o)
+		j.discardUndoData(o)
 	}
 	clear(j.nameChanges[:n])
 	j.nameChanges = j.nameChanges[n:]
 }
 
 // discardUndoData deletes the removed file that the journal kept in order to roll back the change, if there is one.
-func (j *journal) discardUndo(o *nameChange) {
+func (j *journal) discardUndoData(o *nameChange) {
 	j.durableEvents.Add(1)
 	if o.trashPath == "" {
 		return
 	}
 	j.trashBytes -= o.trashBytes
 	_ = os.Remove(j.path(o.trashPath)) // on error the file is removed later, with the whole directory
-	ino := o.edits[len(o.edits)-1].before
+	ino := o.edits[len(o.edits)-1].oldIno
 	if u := j.files[ino]; u != nil {
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		if u.isUnlinked() {
-			j.release(ino, u)
+			j.releaseFile(ino, u)
 		}
 	}
 }
@@ -215,7 +215,7 @@ func (j *journal) discardUndo(o *nameChange) {
 // order.
 func (j *journal) applyDirSync(dir, seq uint64) {
 	again := false
-	for _, o := range j.nameChanges[:j.countUpTo(seq)] {
+	for _, o := range j.nameChanges[:j.countNameChangesUpTo(seq)] {
 		for i := range o.edits {
 			if e := &o.edits[i]; e.dir == dir && !e.synced {
 				e.synced = true
@@ -228,17 +228,17 @@ func (j *journal) applyDirSync(dir, seq uint64) {
 		undurableDirs := map[uint64]bool{}
 		needed := prerequisites{}
 		for _, o := range j.nameChanges {
-			if o.mkdir {
-				undurableDirs[o.edits[0].after] = true
+			if o.isMkdir {
+				undurableDirs[o.edits[0].newIno] = true
 			}
 		}
-		saved := func(e edit) bool { return e.synced && !undurableDirs[e.dir] }
+		saved := func(e entryEdit) bool { return e.synced && !undurableDirs[e.dir] }
 		for _, o := range slices.Backward(j.nameChanges) {
-			o.durable = needed.has(o) || slices.ContainsFunc(o.edits, saved)
+			o.durable = needed.includes(o) || slices.ContainsFunc(o.edits, saved)
 			if o.durable {
-				needed.add(o)
-				j.discardUndo(o)
-				again = again || o.mkdir
+				needed.addFor(o)
+				j.discardUndoData(o)
+				again = again || o.isMkdir
 			}
 		}
 		j.nameChanges = slices.DeleteFunc(j.nameChanges, func(o *nameChange) bool { return o.durable })
@@ -247,7 +247,7 @@ func (j *journal) applyDirSync(dir, seq uint64) {
 
 // prerequisites is the set of earlier changes that durable changes depend on. A key is either a directory entry, which
 // stands for all changes of that entry, or an inode with one of the special names below, which no file can have.
-type prerequisites map[entry]bool
+type prerequisites map[dirEntry]bool
 
 const (
 	keyInodeNames  = "."  // every change that added or removed a name of the inode
@@ -257,44 +257,44 @@ const (
 )
 
 // addFor adds the prerequisites of the change o to the set.
-func (n prerequisites) add(o *nameChange) {
+func (n prerequisites) addFor(o *nameChange) {
 	for _, e := range o.edits {
-		n[e.entry] = true
-		n[entry{e.dir, keyMkdir}] = true
-		n[entry{e.before, keyInodeNames}], n[entry{e.after, keyInodeNames}] = true, true
+		n[e.dirEntry] = true
+		n[dirEntry{e.dir, keyMkdir}] = true
+		n[dirEntry{e.oldIno, keyInodeNames}], n[dirEntry{e.newIno, keyInodeNames}] = true, true
 	}
-	delete(n, entry{0, keyInodeNames})
+	delete(n, dirEntry{0, keyInodeNames})
 	if o.trashPath != "" {
-		n[entry{o.edits[len(o.edits)-1].before, keyDirContents}] = true
+		n[dirEntry{o.edits[len(o.edits)-1].oldIno, keyDirContents}] = true
 	}
 	if o.movesDir {
-		n[entry{0, keyDirMoves}] = true
+		n[dirEntry{0, keyDirMoves}] = true
 	}
 }
 
 // includes reports whether the change o is one of the prerequisites.
-func (n prerequisites) has(o *nameChange) bool {
-	return (o.movesDir && n[entry{0, keyDirMoves}]) || slices.ContainsFunc(o.edits, func(e edit) bool {
-		return n[e.entry] || n[entry{e.dir, keyDirContents}] || (o.mkdir && n[entry{e.after, keyMkdir}]) ||
-			n[entry{e.before, keyInodeNames}] || n[entry{e.after, keyInodeNames}]
+func (n prerequisites) includes(o *nameChange) bool {
+	return (o.movesDir && n[dirEntry{0, keyDirMoves}]) || slices.ContainsFunc(o.edits, func(e entryEdit) bool {
+		return n[e.dirEntry] || n[dirEntry{e.dir, keyDirContents}] || (o.isMkdir && n[dirEntry{e.newIno, keyMkdir}]) ||
+			n[dirEntry{e.oldIno, keyInodeNames}] || n[dirEntry{e.newIno, keyInodeNames}]
 	})
 }
 
 // changedPaths returns the paths of the entries that differ before and after a series of changes. If a directory is
 // listed, the paths below it are omitted.
 func changedPaths(series []*nameChange) []string {
-	net := map[entry]edit{}
+	net := map[dirEntry]entryEdit{}
 	for _, o := range series {
 		for _, e := range o.edits {
-			if first, ok := net[e.entry]; ok {
-				e.before = first.before
+			if first, ok := net[e.dirEntry]; ok {
+				e.oldIno = first.oldIno
 			}
-			net[e.entry] = e
+			net[e.dirEntry] = e
 		}
 	}
 	paths := map[string]bool{}
 	for _, e := range net {
-		if e.before != e.after {
+		if e.oldIno != e.newIno {
 			paths[e.path] = true
 		}
 	}
@@ -302,7 +302,7 @@ func changedPaths(series []*nameChange) []string {
 }
 
 // undoNameChanges rolls back a series of name changes, the latest first.
-func (j *journal) undo(series []*nameChange) error {
+func (j *journal) undoNameChanges(series []*nameChange) error {
 	dirs, err := j.openDirs(series)
 	defer func() {
 		for _, fd := range dirs {
@@ -315,17 +315,17 @@ func (j *journal) undo(series []*nameChange) error {
 	for _, o := range slices.Backward(series) {
 		first, last := o.edits[0], o.edits[len(o.edits)-1]
 		switch {
-		case o.exchange:
+		case o.isExchange:
 			err = unix.Renameat2(dirs[last.dir], last.name, dirs[first.dir], first.name, unix.RENAME_EXCHANGE)
 		case len(o.edits) == 2:
 			err = unix.Renameat(dirs[last.dir], last.name, dirs[first.dir], first.name)
-		case o.mkdir:
+		case o.isMkdir:
 			err = unix.Unlinkat(dirs[last.dir], last.name, unix.AT_REMOVEDIR)
-		case last.after != 0:
+		case last.newIno != 0:
 			err = unix.Unlinkat(dirs[last.dir], last.name, 0)
 		}
 		if err == nil && o.trashPath != "" {
-			err = unix.Renameat(j.root, o.trashPath, dirs[last.dir], last.name)
+			err = unix.Renameat(j.rootFD, o.trashPath, dirs[last.dir], last.name)
 		}
 		if err != nil {
 			return fmt.Errorf("roll back the change of %s: %w", last.path, err)
@@ -343,7 +343,7 @@ func (j *journal) openDirs(series []*nameChange) (map[uint64]int, error) {
 			missing[e.dir] = true
 		}
 	}
-	err := fs.WalkDir(os.DirFS(procFD(j.root)), ".", func(name string, e fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(procFD(j.rootFD)), ".", func(name string, e fs.DirEntry, err error) error {
 		if len(missing) == 0 {
 			return fs.SkipAll
 		}
@@ -351,10 +351,10 @@ func (j *journal) openDirs(series []*nameChange) (map[uint64]int, error) {
 			return err
 		}
 		var st unix.Stat_t
-		if err := unix.Fstatat(j.root, name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil || !missing[st.Ino] {
+		if err := unix.Fstatat(j.rootFD, name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil || !missing[st.Ino] {
 			return err
 		}
-		fd, err := unix.Openat(j.root, name, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		fd, err := unix.Openat(j.rootFD, name, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 		if err == nil {
 			dirs[st.Ino] = fd
 			delete(missing, st.Ino)

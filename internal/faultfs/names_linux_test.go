@@ -14,9 +14,9 @@ import (
 
 // This test checks which names survive a power loss. The default durability model commits names in the order of their
 // creation. The strict model keeps a name only after an fsync of its directory.
-func TestNamesSurvivingPowerLossInEachModel(t *testing.T) {
+func TestDirectoryEntriesSurvivePowerLossByExt4OrPOSIXRules(t *testing.T) {
 	m := newTestMount(t, "")
-	m.send(request{Arm: true, Names: true})
+	m.send(serverRequest{Arm: true, Names: true})
 	for i, tt := range []struct {
 		name string
 		do   func(d crashDir)
@@ -47,7 +47,7 @@ func TestNamesSurvivingPowerLossInEachModel(t *testing.T) {
 					d.sync(dir)
 				}
 				tt.do(d)
-				if l := m.roundTrip(request{Lose: true, Torn: -1, Names: strict}).Loss; strict && l.Own == 0 &&
+				if l := m.roundTrip(serverRequest{Lose: true, Torn: -1, Names: strict}).Loss; strict && l.Own == 0 &&
 					!slices.Equal(tt.ordered, tt.synced) {
 					t.Errorf("loss = %+v", l)
 				}

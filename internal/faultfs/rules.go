@@ -190,7 +190,7 @@ type Decision struct {
 	Lie   bool          // report success without performing the operation
 	Flip  []uint64      // offsets of bits to flip, modulo the length read
 
-	scopedLimit bool // a rate limit in [Scoped] rules applies to the operation
+	hasScopedLimit bool // a rate limit in [Scoped] rules applies to the operation
 }
 
 // An Engine applies one set of rules. It is safe for concurrent use. A decision depends only on the rules, the earlier
@@ -198,13 +198,13 @@ type Decision struct {
 type Engine struct {
 	rules          Rules
 	classes        [6]classRules // indexed by opIndex
-	spaceLimits    []*fullState
+	spaceLimits    []*freeSpaceState
 	mu             sync.Mutex // guards the state in limits, errors and corruptions
 	limits         []*limitState
 	errors         []*errorState
-	flips          []*corruptState
+	corruptions    []*corruptState
 	hasSharedRules bool // there is at least one limit, error or corruption rule
-	scopes         []*scope
+	scopes         []*scopedEngine
 }
 
 // classRules holds the hang and delay rules for one class of operations.
@@ -222,8 +222,8 @@ type delayState struct {
 
 type limitState struct {
 	Limit
-	next         time.Duration // the earliest time for the next operation
-	nextNodeOnly time.Duration // like nextAllowed, but counting only the store's operations, not those of probes
+	nextAllowed              time.Duration // the earliest time for the next operation
+	nextAllowedWithoutProbes time.Duration // like nextAllowed, but counting only the store's operations, not those of probes
 }
 
 type errorState struct {
@@ -237,7 +237,7 @@ type corruptState struct {
 	rng *rand.Rand
 }
 
-type fullState struct {
+type freeSpaceState struct {
 	Full
 	freeBytes atomic.Int64
 }
@@ -280,7 +280,7 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 		}
 	}
 	for _, s := range r.Scoped {
-		x, err := newScope(s, r.Seed, before.scopes)
+		x, err := newScopedEngine(s, r.Seed, before.scopes)
 		if err != nil {
 			return nil, err
 		}
@@ -291,8 +291,8 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 	for _, l := range r.Limit {
 		x := &limitState{Limit: l}
 		if i := slices.IndexFunc(before.limits, func(o *limitState) bool { return o.ID == l.ID }); i >= 0 {
-			x.next = before.limits[i].next
-			x.nextNodeOnly = before.limits[i].nextNodeOnly
+			x.nextAllowed = before.limits[i].nextAllowed
+			x.nextAllowedWithoutProbes = before.limits[i].nextAllowedWithoutProbes
 		}
 		e.limits = append(e.limits, x)
 	}
@@ -305,12 +305,12 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 		e.errors = append(e.errors, x)
 	}
 	for _, c := range r.Corrupt {
-		e.flips = append(e.flips, &corruptState{c, seed.Stream(r.Seed, fmt.Sprint("slowfs corrupt ", c.ID))})
+		e.corruptions = append(e.corruptions, &corruptState{c, seed.Stream(r.Seed, fmt.Sprint("slowfs corrupt ", c.ID))})
 	}
 	for _, f := range r.Full {
-		x := &fullState{Full: f}
+		x := &freeSpaceState{Full: f}
 		x.freeBytes.Store(f.Free)
-		if i := slices.IndexFunc(before.spaceLimits, func(o *fullState) bool { return o.Full == f }); i >= 0 {
+		if i := slices.IndexFunc(before.spaceLimits, func(o *freeSpaceState) bool { return o.Full == f }); i >= 0 {
 			x = before.spaceLimits[i]
 		}
 		e.spaceLimits = append(e.spaceLimits, x)
@@ -345,7 +345,7 @@ func (e *Engine) Hangs(op Op) bool { return e.classes[opIndex(op)].hang }
 func (e *Engine) Touches(op Op) bool {
 	c := &e.classes[opIndex(op)]
 	return c.hang || c.delays != nil || e.hasSharedRules ||
-		slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.engine.Touches(op) })
+		slices.ContainsFunc(e.scopes, func(x *scopedEngine) bool { return x.engine.Touches(op) })
 }
 
 // Limited reports whether a throughput or IOPS limit applies to a class of operations.
@@ -367,7 +367,7 @@ type Call struct {
 	// [Watcher] needs them.
 	File, To string
 
-	exempt Parts // the baseline speed limits of the [Volume] that do not apply to the call
+	exemptParts Parts // the baseline speed limits of the [Volume] that do not apply to the call
 }
 
 // Decide returns what happens to the next operation.
@@ -381,8 +381,8 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 	d := Decision{Hang: c.hang, Lie: e.rules.Lie && op == Fsync}
 	if !call.Part {
 		for _, x := range c.delays {
-			if x.Part&call.exempt == 0 {
-				d.Delay = min(d.Delay+x.next(), MaxDelay)
+			if x.Part&call.exemptParts == 0 {
+				d.Delay = min(d.Delay+x.nextDelay(), MaxDelay)
 			}
 		}
 	}
@@ -395,7 +395,7 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 	return d
 }
 
-func (x *delayState) next() time.Duration {
+func (x *delayState) nextDelay() time.Duration {
 	if x.Trace == nil && x.rng == nil {
 		return x.Add
 	}
@@ -406,7 +406,7 @@ func (x *delayState) next() time.Duration {
 		x.traceIndex++
 		return d
 	}
-	return clamp(float64(x.Add) + sampleJitter(x.Dist, x.rng)*float64(x.Jitter))
+	return clampDelay(float64(x.Add) + sampleJitter(x.Dist, x.rng)*float64(x.Jitter))
 }
 
 // applySharedRules adds to d the effects of limits, errors and corruptions, whose state several classes can share.
@@ -415,23 +415,23 @@ func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, x := range e.limits {
-		if !x.Op.covers(op) || x.Part&call.exempt != 0 {
+		if !x.Op.covers(op) || x.Part&call.exemptParts != 0 {
 			continue
 		}
 		if (x.Bytes > 0 && op != Read && op != Write) || (x.Ops > 0 && call.Part) {
 			continue
 		}
-		begin := max(x.next, now)
+		begin := max(x.nextAllowed, now)
 		d.Until = max(d.Until, begin)
 		takes := float64(call.Bytes) / x.Bytes
 		if x.Ops > 0 {
 			takes = 1 / x.Ops
 		}
 		took := time.Duration(takes * float64(time.Second))
-		x.next = begin + took
+		x.nextAllowed = begin + took
 		if call.Own && x.Part == 0 {
-			d.Bound = d.Bound || x.nextNodeOnly > now
-			x.nextNodeOnly = max(x.nextNodeOnly, now) + took
+			d.Bound = d.Bound || x.nextAllowedWithoutProbes > now
+			x.nextAllowedWithoutProbes = max(x.nextAllowedWithoutProbes, now) + took
 		}
 	}
 	if d.Until <= now {
@@ -442,15 +442,15 @@ func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 			continue
 		}
 		x.opCount++
-		if (x.Share > 0 && uniform(x.rng) < x.Share) || (x.Share == 0 && x.opCount > x.After) {
+		if (x.Share > 0 && randomUnitFloat(x.rng) < x.Share) || (x.Share == 0 && x.opCount > x.After) {
 			d.Errno = x.Errno
 		}
 	}
 	if op != Read {
 		return
 	}
-	for _, x := range e.flips {
-		if uniform(x.rng) >= x.Share {
+	for _, x := range e.corruptions {
+		if randomUnitFloat(x.rng) >= x.Share {
 			continue
 		}
 		for range x.Bits {
@@ -484,7 +484,7 @@ func (e *Engine) Free() int64 {
 }
 
 // randomUnitFloat returns a uniformly distributed number in the open interval (0,1).
-func uniform(rd *rand.Rand) float64 { return (float64(rd.Uint64()>>11) + 0.5) / (1 << 53) }
+func randomUnitFloat(rd *rand.Rand) float64 { return (float64(rd.Uint64()>>11) + 0.5) / (1 << 53) }
 
 // flipBits flips the given bits of data in place, and returns data. Bit offsets wrap around.
 func flipBits(data []byte, bits []uint64) []byte {
@@ -513,17 +513,17 @@ func (d Delay) Quantile(q float64) time.Duration {
 	default:
 		x = 2*q - 1
 	}
-	return clamp(float64(d.Add) + x*float64(d.Jitter))
+	return clampDelay(float64(d.Add) + x*float64(d.Jitter))
 }
 
-func clamp(ns float64) time.Duration {
+func clampDelay(ns float64) time.Duration {
 	return time.Duration(max(0, min(ns, float64(MaxDelay))))
 }
 
 // sampleJitter returns a random factor by which to multiply the jitter. It uses only rd.Uint64 and its own arithmetic,
 // so that a seed gives the same delays in every release of Go.
 func sampleJitter(d Dist, rd *rand.Rand) float64 {
-	u := func() float64 { return uniform(rd) }
+	u := func() float64 { return randomUnitFloat(rd) }
 	switch d {
 	case Uniform:
 		return 2*u() - 1

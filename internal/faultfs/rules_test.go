@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestDecide(t *testing.T) {
+func TestEngineChoosesTheDelayForEachOperationType(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		name  string
@@ -46,7 +46,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-func TestValidate(t *testing.T) {
+func TestValidateRejectsInvalidDelayRules(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		rules Rules
@@ -110,7 +110,7 @@ func TestRulesJSONRoundTrip(t *testing.T) {
 	}
 }
 
-func TestDistributions(t *testing.T) {
+func TestSampledDelaysFollowTheRequestedDistribution(t *testing.T) {
 	const n, add, jitter = 20000, 20 * time.Millisecond, 2 * time.Millisecond
 	for _, tt := range []struct {
 		dist        Dist
@@ -165,7 +165,7 @@ func TestDistributions(t *testing.T) {
 	}
 }
 
-func TestBuckets(t *testing.T) {
+func TestHistogramBucketsAscendAndContainTheirDurations(t *testing.T) {
 	last := time.Duration(0)
 	for i := range numBuckets {
 		if bucketUpperBound(i) <= last {
@@ -187,7 +187,7 @@ func TestBuckets(t *testing.T) {
 	}
 }
 
-func TestHistogram(t *testing.T) {
+func TestHistogramQuantilesAreAtMostAnEighthTooHigh(t *testing.T) {
 	var a atomicHistogram
 	for i := range 100 {
 		a.add(time.Duration(i+1) * time.Millisecond)

@@ -24,7 +24,7 @@ func (s *Server) isLayerProvisioning(file string) bool {
 	return s.provisioning.Load() && strings.HasPrefix(file, Layer+"/")
 }
 
-var shells = []string{"sh", "dash", "bash", "ash", "ksh", "zsh", "busybox"}
+var shellNames = []string{"sh", "dash", "bash", "ash", "ksh", "zsh", "busybox"}
 
 // isShellWrite reports whether a shell is opening a file for writing during provisioning.
 func (s *Server) isShellWrite(ctx context.Context, flags uint32) bool {
@@ -33,5 +33,5 @@ func (s *Server) isShellWrite(ctx context.Context, flags uint32) bool {
 		return false
 	}
 	exe, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", caller.Pid)) // exe is empty for a caller outside the node
-	return slices.Contains(shells, path.Base(exe))
+	return slices.Contains(shellNames, path.Base(exe))
 }

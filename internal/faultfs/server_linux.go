@@ -40,26 +40,26 @@ type Options struct {
 	Lean bool
 }
 
-const maxWrite = 1 << 20 // the kernel's limit on the size of one FUSE request
+const maxWriteBytes = 1 << 20 // the kernel's limit on the size of one FUSE request
 
 // A Server serves one mount.
 type Server struct {
-	backing, mountPoint string
-	opt                 Options
-	log                 *log.Logger
-	fuse                *fuse.Server // does the FUSE handshake and sends notifications; conn handles the requests
-	conn                *connection
-	engine              atomic.Pointer[Engine]
-	release             atomic.Pointer[chan struct{}] // closed to end all current waits
-	rulesChanged        atomic.Pointer[chan struct{}] // closed when the rules change
-	epoch               time.Time                     // zero point of the engine's clock
-	mu                  sync.Mutex                    // serializes SetRules and the closing of done
-	done                chan struct{}                 // closed by Unmount or Lose
-	root                *os.File                      // backing directory
-	rootIno             uint64                        // inode number of the backing directory
-	tree                fs.InodeEmbedder              // root of the FUSE node tree
+	backingDir, mountPoint string
+	opt                    Options
+	log                    *log.Logger
+	fuse                   *fuse.Server // does the FUSE handshake and sends notifications; conn handles the requests
+	conn                   *connection
+	engine                 atomic.Pointer[Engine]
+	releaseWaits           atomic.Pointer[chan struct{}] // closed to end all current waits
+	rulesChanged           atomic.Pointer[chan struct{}] // closed when the rules change
+	epoch                  time.Time                     // zero point of the engine's clock
+	mu                     sync.Mutex                    // serializes SetRules and the closing of done
+	done                   chan struct{}                 // closed by Unmount or Lose
+	root                   *os.File                      // backing directory
+	rootIno                uint64                        // inode number of the backing directory
+	tree                   fs.InodeEmbedder              // root of the FUSE node tree
 
-	power         sync.RWMutex                  // held for reading while the backing files are used
+	powerMu       sync.RWMutex                  // held for reading while the backing files are used
 	powerOff      bool                          // power was lost; guarded by powerMu
 	powerLost     atomic.Bool                   // like powerOff, but readable without the lock; suppresses the log
 	armed         atomic.Bool                   // Arm has been called, so unsynced changes are recorded
@@ -69,11 +69,11 @@ type Server struct {
 
 	provisioning atomic.Bool // the node's start script is running; set by [Server.Provision]
 
-	ops              [6]counters // statistics for each class of operations, indexed by opIndex
-	waiting          atomic.Int64
-	killed, released atomic.Uint64
-	panics           atomic.Uint64
-	passthrough      atomic.Int64
+	opCounters                 [6]classCounters // statistics for each class of operations, indexed by opIndex
+	waitingOps                 atomic.Int64
+	killedWaits, releasedWaits atomic.Uint64
+	panics                     atomic.Uint64
+	passthroughFiles           atomic.Int64
 
 	filteredOps, filteredBytes atomic.Uint64
 }
@@ -119,7 +119,7 @@ func Probe() error {
 // It calls mount(2) directly and needs no fusermount. The mount appears in the caller's mount namespace.
 func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	if opt.Lean {
-		opt.CacheFor = cmp.Or(opt.CacheFor, leanCacheTTL)
+		opt.CacheFor = cmp.Or(opt.CacheFor, lowOverheadCacheTTL)
 	}
 	opt.CacheFor = cmp.Or(opt.CacheFor, time.Second)
 	if opt.Log == nil {
@@ -130,16 +130,16 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	s.log = log.New(s, "slowfs: ", log.LstdFlags|log.Lmicroseconds)
 	release := make(chan struct{})
 	change := make(chan struct{})
-	s.release.Store(&release)
+	s.releaseWaits.Store(&release)
 	s.rulesChanged.Store(&change)
 	s.epoch = time.Now()
-	if s.backing, err = filepath.Abs(backing); err != nil {
+	if s.backingDir, err = filepath.Abs(backing); err != nil {
 		return nil, err
 	}
 	if s.mountPoint, err = filepath.Abs(mountpoint); err != nil {
 		return nil, err
 	}
-	if s.root, err = os.OpenFile(s.backing, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0); err != nil {
+	if s.root, err = os.OpenFile(s.backingDir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0); err != nil {
 		return nil, fmt.Errorf("mount slowfs: %w", err)
 	}
 	defer func() {
@@ -157,7 +157,7 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 		return nil, fmt.Errorf("mount slowfs: %w", err)
 	}
 	s.tree = root
-	fd, err := mount(s.mountPoint)
+	fd, err := mountFUSE(s.mountPoint)
 	if err != nil {
 		return nil, errors.Join(err, Probe())
 	}
@@ -167,10 +167,10 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 		// NewServer has closed fd
 		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.mountPoint, unix.MNT_DETACH))
 	}
-	if s.conn, err = connect(fd, s.fuse, tree, s.mountOptions()); err != nil {
+	if s.conn, err = newConnection(fd, s.fuse, tree, s.mountOptions()); err != nil {
 		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.mountPoint, unix.MNT_DETACH))
 	}
-	s.conn.serial = opt.Lean
+	s.conn.preferSingleListener = opt.Lean
 	if err := s.SetRules(Rules{}); err != nil {
 		return nil, errors.Join(err, unix.Unmount(s.mountPoint, unix.MNT_DETACH))
 	}
@@ -181,10 +181,10 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	return s, nil
 }
 
-// mount mounts a FUSE file system at a directory and returns the connection's descriptor. go-fuse could do this
+// mountFUSE mounts a FUSE file system at a directory and returns the connection's descriptor. go-fuse could do this
 // (DirectMountStrict), but every program that this process starts would inherit its descriptor. Such a program would
 // keep the connection open when the server dies, so callers would hang instead of failing.
-func mount(point string) (fd int, err error) {
+func mountFUSE(point string) (fd int, err error) {
 	var st unix.Stat_t
 	if err := unix.Stat(point, &st); err != nil {
 		return 0, fmt.Errorf("mount slowfs at %s: %w", point, err)
@@ -195,7 +195,7 @@ func mount(point string) (fd int, err error) {
 	}
 	// default_permissions makes the kernel check owner and mode, since the server acts as root.
 	data := fmt.Sprintf("fd=%d,rootmode=%o,user_id=%d,group_id=%d,max_read=%d,allow_other,default_permissions",
-		fd, st.Mode&unix.S_IFMT, os.Geteuid(), os.Getegid(), maxWrite)
+		fd, st.Mode&unix.S_IFMT, os.Geteuid(), os.Getegid(), maxWriteBytes)
 	if err := unix.Mount("slowfs", point, "fuse.slowfs", unix.MS_NOSUID|unix.MS_NODEV, data); err != nil {
 		unix.Close(fd)
 		return 0, fmt.Errorf("mount slowfs at %s: %w", point, err)
@@ -205,7 +205,7 @@ func mount(point string) (fd int, err error) {
 
 func (s *Server) mountOptions() *fuse.MountOptions {
 	return &fuse.MountOptions{
-		MaxWrite:      maxWrite,
+		MaxWrite:      maxWriteBytes,
 		MaxBackground: 64,
 		// With extended attributes, the kernel would query security.capability before every write.
 		DisableXAttrs: true,
@@ -248,12 +248,12 @@ func (s *Server) SetRules(r Rules) error {
 	s.engine.Store(e)
 	next := make(chan struct{})
 	close(*s.rulesChanged.Swap(&next))
-	if before != nil && (r.corrupts() || before.rules.corrupts()) {
+	if before != nil && (r.hasCorruption() || before.rules.hasCorruption()) {
 		go s.invalidatePageCache() // in the background, because it may block on reads that hang
 	}
 	if r.Release {
 		next := make(chan struct{})
-		close(*s.release.Swap(&next))
+		close(*s.releaseWaits.Swap(&next))
 	}
 	return nil
 }
@@ -280,17 +280,17 @@ func (s *Server) invalidatePageCache() {
 func (s *Server) Stats() Stats {
 	st := Stats{
 		Ops:     make(map[Op]OpStats, len(Ops)),
-		Waiting: s.waiting.Load(), Killed: s.killed.Load(), Released: s.released.Load(),
-		Passthrough: s.passthrough.Load(), Panics: s.panics.Load(),
+		Waiting: s.waitingOps.Load(), Killed: s.killedWaits.Load(), Released: s.releasedWaits.Load(),
+		Passthrough: s.passthroughFiles.Load(), Panics: s.panics.Load(),
 		FilteredOps: s.filteredOps.Load(), FilteredBytes: s.filteredBytes.Load(),
 	}
 	for i, op := range Ops {
-		o := s.ops[i].stats(time.Since(s.epoch))
+		o := s.opCounters[i].stats(time.Since(s.epoch))
 		o.Total = o.Own.Plus(s.opt.Earlier.Ops[op].Total)
 		st.Ops[op] = o
 	}
-	s.power.RLock()
-	defer s.power.RUnlock()
+	s.powerMu.RLock()
+	defer s.powerMu.RUnlock()
 	if s.journal != nil {
 		st.Unsynced = s.journal.countTearableFiles()
 	}
@@ -300,16 +300,16 @@ func (s *Server) Stats() Stats {
 // Arm prepares for a simulated power loss: it starts to record unsynced changes. Existing data counts as durable. Each
 // overwrite then costs an extra read; see [journal].
 func (s *Server) Arm(k Keep) error {
-	s.power.Lock()
-	defer s.power.Unlock()
+	s.powerMu.Lock()
+	defer s.powerMu.Unlock()
 	if s.powerOff {
 		return errPowerLost
 	}
 	if s.journal != nil {
-		s.journal.enable(k)
+		s.journal.enableLossKinds(k)
 		return nil
 	}
-	if n := s.passthrough.Load(); n > 0 {
+	if n := s.passthroughFiles.Load(); n > 0 {
 		return fmt.Errorf("arm slowfs: %d open files bypass slowfs (FUSE passthrough), "+
 			"so their writes cannot be undone", n)
 	}
@@ -320,7 +320,7 @@ func (s *Server) Arm(k Keep) error {
 	if s.journal, err = newJournal(root, k); err != nil {
 		return errors.Join(fmt.Errorf("arm slowfs: %w", err), unix.Close(root))
 	}
-	s.journal.lean = s.opt.Lean
+	s.journal.skipBackingSync = s.opt.Lean
 	s.durableEvents.Store(&s.journal.durableEvents)
 	s.armed.Store(true)
 	return nil
@@ -330,12 +330,12 @@ func (s *Server) Arm(k Keep) error {
 // kernel does not pass these calls on to a FUSE server, so the caller has to intercept them.
 // Dirty pages of shared mappings are still in the kernel, and are not covered.
 func (s *Server) Syncfs(tid int) syscall.Errno {
-	return s.handleMetadataCall(interruptedContext(&fuse.Caller{Pid: uint32(tid)}), callOn("fsync", "."), s.syncAll)
+	return s.handleMetadataCall(interruptedContext(&fuse.Caller{Pid: uint32(tid)}), newPathCall("fsync", "."), s.syncAll)
 }
 
 // MakeDurable makes everything on the disk durable, whatever rules are active.
 func (s *Server) MakeDurable() error {
-	if _, errno := s.ifPowered(s.syncAll); errno != 0 {
+	if _, errno := s.runIfPowered(s.syncAll); errno != 0 {
 		return fmt.Errorf("sync slowfs: %w", errno)
 	}
 	return nil
@@ -345,7 +345,7 @@ func (s *Server) syncAll() (int, syscall.Errno) {
 	if s.journal == nil {
 		return 0, 0
 	}
-	return 0, fsErrno(s.journal.syncAll())
+	return 0, errnoOf(s.journal.syncAll())
 }
 
 var errPowerLost = errors.New("slowfs has lost power")
@@ -355,8 +355,8 @@ var errPowerLost = errors.New("slowfs has lost power")
 // set, names in unsynced directories are lost. If zeros is set, files that have grown keep their size. Lose also
 // unmounts the file system; a new mount shows what is left.
 func (s *Server) Lose(torn float64, names, zeros bool) (loss Loss, err error) {
-	s.power.Lock()
-	defer s.power.Unlock()
+	s.powerMu.Lock()
+	defer s.powerMu.Unlock()
 	j := s.journal
 	switch {
 	case s.powerOff:
@@ -365,19 +365,19 @@ func (s *Server) Lose(torn float64, names, zeros bool) (loss Loss, err error) {
 		return loss, errors.New("slowfs was not armed: it has no journal of unsynced changes")
 	case torn >= 0 && !j.tracksTornWrites:
 		return loss, errors.New("slowfs was not armed for a torn write")
-	case names && !j.strict:
+	case names && !j.strictModel:
 		return loss, errors.New("slowfs was not armed to lose names of directories that were not synced")
 	}
 	s.powerOff = true
 	s.powerLost.Store(true)
 	j.zeroFill = zeros
 	if torn >= 0 {
-		loss, err = j.tear(torn)
+		loss, err = j.tearLastWrites(torn)
 	} else {
 		loss, err = j.losePower(names)
 	}
 	s.journal = nil
-	err = errors.Join(err, unix.Close(j.root))
+	err = errors.Join(err, unix.Close(j.rootFD))
 	s.mu.Lock()
 	select {
 	case <-s.done:

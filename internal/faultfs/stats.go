@@ -117,29 +117,29 @@ func (h Histogram) Quantile(q float64) time.Duration {
 // These constants give the range of the histogram buckets, as powers of two in nanoseconds. Durations under 1 µs fall
 // into the first bucket, and those over 18 minutes into the last.
 const (
-	minExp     = 10
-	maxExp     = 40
-	numBuckets = 1 + (maxExp-minExp)*8 + 1
+	minBucketExponent = 10
+	maxBucketExponent = 40
+	numBuckets        = 1 + (maxBucketExponent-minBucketExponent)*8 + 1
 )
 
 func bucketOf(d time.Duration) int {
-	if d < 1<<minExp {
+	if d < 1<<minBucketExponent {
 		return 0
 	}
 	e := bits.Len64(uint64(d)) - 1
-	if e >= maxExp {
+	if e >= maxBucketExponent {
 		return numBuckets - 1
 	}
-	return 1 + (e-minExp)*8 + int(d>>(e-3))&7
+	return 1 + (e-minBucketExponent)*8 + int(d>>(e-3))&7
 }
 
 // bucketUpperBound returns the exclusive upper bound of bucket i.
 func bucketUpperBound(i int) time.Duration {
 	if i == 0 {
-		return 1 << minExp
+		return 1 << minBucketExponent
 	}
 	i--
-	e := i/8 + minExp
+	e := i/8 + minBucketExponent
 	sub := i % 8
 	return time.Duration(8+sub+1) << (e - 3)
 }
@@ -176,12 +176,12 @@ func (a *atomicHistogram) histogram() Histogram {
 }
 
 // classCounters holds the statistics of one class of operations. It is safe for concurrent use.
-type counters struct {
+type classCounters struct {
 	n, errors, bytes     atomic.Uint64
 	delays, backingTimes atomicHistogram
-	own                  OwnCounts
-	ownTotalTime         stopwatch
-	ownLatencies         atomicHistogram
+	storeCounts          OwnCounts
+	storeTotalTime       stopwatch
+	storeLatencies       atomicHistogram
 }
 
 // A stopwatch sums the durations of concurrent operations. The total includes operations in progress, so a hung
@@ -247,13 +247,13 @@ func (c *OwnCounts) Stats() Own {
 	}
 }
 
-func (c *counters) stats(now time.Duration) OpStats {
+func (c *classCounters) stats(now time.Duration) OpStats {
 	return OpStats{
 		N: c.n.Load(), Errors: c.errors.Load(), Bytes: c.bytes.Load(),
 		Delayed: uint64(c.delays.n.Load()), Delay: time.Duration(c.delays.sum.Load()),
 		MaxDelay: time.Duration(c.delays.max.Load()),
 		Backing:  time.Duration(c.backingTimes.sum.Load()), MaxBacking: time.Duration(c.backingTimes.max.Load()),
-		Delays: c.delays.histogram(), Backings: c.backingTimes.histogram(), Own: c.own.Stats(),
-		OwnTook: c.ownTotalTime.total(now), OwnTooks: c.ownLatencies.histogram(),
+		Delays: c.delays.histogram(), Backings: c.backingTimes.histogram(), Own: c.storeCounts.Stats(),
+		OwnTook: c.storeTotalTime.total(now), OwnTooks: c.storeLatencies.histogram(),
 	}
 }

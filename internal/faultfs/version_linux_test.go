@@ -25,7 +25,7 @@ func losePowerAfterCalls(t *testing.T, seed uint64, calls int, strict bool) (uin
 	if err != nil {
 		t.Fatal(err)
 	}
-	j.lean = true
+	j.skipBackingSync = true
 	inode := func(path string) uint64 {
 		var st unix.Stat_t
 		_ = unix.Stat(path, &st)
@@ -42,7 +42,7 @@ func losePowerAfterCalls(t *testing.T, seed uint64, calls int, strict bool) (uin
 				return inode(path), 0
 			})
 		case op < 3:
-			_, err = j.applyChange(change{ino: inode(path), path: path, nodeOwned: true, end: 1, isWrite: true},
+			_, err = j.applyChange(contentChange{ino: inode(path), path: path, nodeOwned: true, end: 1, isWrite: true},
 				func() (int, error) {
 					return 1, os.WriteFile(path, []byte{byte('a' + i)}, 0)
 				})
@@ -65,7 +65,7 @@ func losePowerAfterCalls(t *testing.T, seed uint64, calls int, strict bool) (uin
 }
 
 // The crashtest command relies on this: of the crash points between which nothing became durable, it tests only one.
-func TestPowerLossesAtSameDurableVersionLeaveSameFiles(t *testing.T) {
+func TestPowerLossesWithNoSyncBetweenThemLeaveTheSameFiles(t *testing.T) {
 	shared := 0
 	for seed := range uint64(12) {
 		left := map[uint64]map[string]string{}

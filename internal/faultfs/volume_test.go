@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestFaultRulesAddToVolumeLatencyAndLimits(t *testing.T) {
+func TestFaultRulesAddToBaselineDiskLatencyAndIOPSLimit(t *testing.T) {
 	const ms = time.Millisecond
 	v := Volume{Latency: 2 * ms, IOPS: 100}
 	slow := Rules{Delay: map[Op][]Delay{All: {{Add: 5 * ms}}}}
@@ -28,7 +28,7 @@ func TestFaultRulesAddToVolumeLatencyAndLimits(t *testing.T) {
 		{"the node cannot be exempt", Rules{}, Fsync, "wal" + Parts(0).Suffix(), 2 * ms, 10 * ms, false},
 	} {
 		e := mustNewEngine(t, v.addTo(tt.rules), nil)
-		call := Call{Op: tt.op, Own: isNodeFile(tt.file), exempt: exemptVolumeParts(tt.file)}
+		call := Call{Op: tt.op, Own: isNodeFile(tt.file), exemptParts: exemptVolumeParts(tt.file)}
 		e.decide(call, 0)
 		if d := e.decide(call, 0); d.Delay != tt.delay || d.Until != tt.queue || d.Bound != tt.bound {
 			t.Errorf("%s: %+v", tt.name, d)

@@ -17,9 +17,9 @@ const (
 	// Tail is the length of the final part of a wait, which uses the kernel's timer because Go's timer wakes up to 1.7
 	// ms late (p99). It is short, since a goroutine in a system call keeps its P until the runtime takes it away.
 	Tail = 2 * time.Millisecond
-	// spinTime is the final part of a delay, which is spent in a busy loop. Even with minimal slack, the kernel's timer
+	// busyWaitTime is the final part of a delay, which is spent in a busy loop. Even with minimal slack, the kernel's timer
 	// wakes 50 µs late at the median.
-	spinTime = 70 * time.Microsecond
+	busyWaitTime = 70 * time.Microsecond
 	// killPollInterval is how often a wait checks whether its interrupted caller has been killed.
 	killPollInterval = 5 * time.Millisecond
 )
@@ -28,9 +28,9 @@ const (
 // rate limit, and for the operation's own delay. It returns early with EINTR if the caller was killed, and without an
 // error if [Rules.Release] ends the wait.
 func (s *Server) waitBeforeCall(ctx context.Context, call Call, d Decision) syscall.Errno {
-	s.waiting.Add(1)
-	defer s.waiting.Add(-1)
-	w := waiter{s: s, ctx: ctx, release: *s.release.Load()}
+	s.waitingOps.Add(1)
+	defer s.waitingOps.Add(-1)
+	w := waiter{server: s, ctx: ctx, release: *s.releaseWaits.Load()}
 	whileRule := func(rule func(*Engine, Op) bool) func(*Engine) bool {
 		return func(e *Engine) bool { return e.anyEngineFor(call, func(e *Engine) bool { return rule(e, call.Op) }) }
 	}
@@ -54,7 +54,7 @@ func farFuture() time.Time { return time.Now().Add(100 * 365 * 24 * time.Hour) }
 
 // A waiter holds the state of one waiting operation.
 type waiter struct {
-	s        *Server
+	server   *Server
 	ctx      context.Context
 	release  chan struct{}
 	released bool
@@ -63,12 +63,12 @@ type waiter struct {
 // waitUntil waits until end. If stillApplies is not nil, the wait also ends when it returns false for the active rules.
 // Otherwise the wait continues when the rules change.
 func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) syscall.Errno {
-	w.s.conn.ensureIdleListener()
+	w.server.conn.ensureIdleListener()
 	for left := time.Until(end); left > Tail; left = time.Until(end) {
-		change := *w.s.rulesChanged.Load() // load the channel before the rules, so that no change is missed
+		change := *w.server.rulesChanged.Load() // load the channel before the rules, so that no change is missed
 		if stillApplies == nil {
 			change = nil
-		} else if !stillApplies(w.s.engine.Load()) {
+		} else if !stillApplies(w.server.engine.Load()) {
 			return 0
 		}
 		interrupted := w.ctx.Done()
@@ -77,7 +77,7 @@ func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) sysca
 			// Any signal interrupts a request, including Go's preemption signals and the freezer's, but only once. The
 			// wait ends only if the caller is being killed. The kernel does not report a later SIGKILL, so poll for it.
 			if callerKilled(w.ctx) {
-				w.s.killed.Add(1)
+				w.server.killedWaits.Add(1)
 				return syscall.EINTR
 			}
 			interrupted = nil
@@ -92,10 +92,10 @@ func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) sysca
 			t.Stop()
 		case <-w.release:
 			t.Stop()
-			w.s.released.Add(1)
+			w.server.releasedWaits.Add(1)
 			w.released = true
 			return 0
-		case <-w.s.conn.ended:
+		case <-w.server.conn.ended:
 			t.Stop()
 			return syscall.EINTR
 		}
@@ -108,7 +108,7 @@ func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) sysca
 func Precise(end time.Time) {
 	// Reduce the timer slack from 50 µs to 1 ns. The thread keeps this setting, which is harmless.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
-	for left := time.Until(end) - spinTime; left > 0; left = time.Until(end) - spinTime {
+	for left := time.Until(end) - busyWaitTime; left > 0; left = time.Until(end) - busyWaitTime {
 		ts := unix.NsecToTimespec(int64(left))
 		_ = unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil) // after EINTR the loop sleeps again
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // maxWatcherEntries bounds the number of kinds of call, and the number of files, that a [Watcher] remembers.
-const maxWatched = 20_000
+const maxWatcherEntries = 20_000
 
 // A Watcher counts the file system calls of a node's programs by [Kind], and blocks the calls that triggers select. One
 // Watcher can serve several mounts in turn. The zero value is ready to use.
@@ -25,7 +25,7 @@ type Watcher struct {
 }
 
 // A watchedFile holds a file's masked path, and the name of the last call on it since the node started.
-type watchedFile struct{ glob, previous string }
+type watchedFile struct{ glob, previousCall string }
 
 // A Kind identifies a group of calls in a way that is the same in every run: its file names are globs, with * for
 // numbers and random words.
@@ -51,15 +51,15 @@ type Tally struct {
 
 // These constants limit the length of [Tally.Again], and the spacing of its entries.
 const (
-	maxRepeats   = 16
-	minRepeatGap = int64(500e6)
+	maxRepeats        = 16
+	minRepeatGapNanos = int64(500e6)
 )
 
 func (t *Tally) add(now int64) {
 	t.Count++
 	t.Last = now
-	if n := len(t.Again); n < maxRepeats && now-t.First >= minRepeatGap &&
-		(n == 0 || now-t.Again[n-1] >= minRepeatGap) {
+	if n := len(t.Again); n < maxRepeats && now-t.First >= minRepeatGapNanos &&
+		(n == 0 || now-t.Again[n-1] >= minRepeatGapNanos) {
 		t.Again = append(t.Again, now)
 	}
 }
@@ -78,13 +78,13 @@ type armedTrigger struct {
 	fire    func(Call)
 	release chan struct{}
 
-	matched int
-	thread  uint32 // ID of the thread that made the selected call
+	matchCount int
+	thread     uint32 // ID of the thread that made the selected call
 
 	// The fields below are atomic, because msync and asynchronous direct I/O send the requests of one call
 	// concurrently.
-	written atomic.Int64 // bytes that the selected call's requests have written so far
-	fired   atomic.Bool
+	bytesWritten atomic.Int64 // bytes that the selected call's requests have written so far
+	fired        atomic.Bool
 }
 
 // Suspend makes triggers ignore all calls until the node's next start.
@@ -100,11 +100,11 @@ func (w *Watcher) Started() {
 	defer w.mu.Unlock()
 	w.startCount++
 	w.suspended = false
-	if len(w.files) > maxWatched/2 {
+	if len(w.files) > maxWatcherEntries/2 {
 		clear(w.files)
 	}
 	for _, f := range w.files { // keep the entries: a recovery opens the same files, and globs are expensive to compute
-		f.previous = "none"
+		f.previousCall = "none"
 	}
 }
 
@@ -129,7 +129,7 @@ func (w *Watcher) Release(id int) (matched int) {
 	}
 	close(t.release)
 	delete(w.triggers, id)
-	return t.matched
+	return t.matchCount
 }
 
 // Tallies returns the counts for each [Kind] of call, in the order of their first occurrence.
@@ -150,7 +150,7 @@ func (w *Watcher) observe(c Call, thread uint32) (selected []*armedTrigger, firs
 	defer w.mu.Unlock()
 	previous := ""
 	if !c.Part {
-		previous, first = w.count(c)
+		previous, first = w.countCall(c)
 	}
 	if w.suspended {
 		return nil, first
@@ -160,8 +160,8 @@ func (w *Watcher) observe(c Call, thread uint32) (selected []*armedTrigger, firs
 			selected = append(selected, t)
 		}
 		if !c.Part && t.matches(c) && cmp.Or(t.Previous, previous) == previous {
-			t.matched++
-			if t.matched == t.Nth {
+			t.matchCount++
+			if t.matchCount == t.Nth {
 				t.thread, selected = thread, append(selected, t)
 			}
 		}
@@ -170,7 +170,7 @@ func (w *Watcher) observe(c Call, thread uint32) (selected []*armedTrigger, firs
 }
 
 // setDurableVersions sets [Tally.Durable].
-func (w *Watcher) setDurable(t *Tally, before, after uint64) {
+func (w *Watcher) setDurableVersions(t *Tally, before, after uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	t.Durable = [2]uint64{before, after}
@@ -186,7 +186,7 @@ func (t *armedTrigger) fireOnce(c Call) {
 
 // countCall adds a call to the [Tally] of its kind, and returns the name of the previous call on the same file. It also
 // returns the tally if this is the first call of its kind.
-func (w *Watcher) count(c Call) (previous string, first *Tally) {
+func (w *Watcher) countCall(c Call) (previous string, first *Tally) {
 	if w.kinds == nil {
 		w.files = map[string]*watchedFile{}
 		w.rawClock = clock.At(0)
@@ -194,14 +194,14 @@ func (w *Watcher) count(c Call) (previous string, first *Tally) {
 	}
 	f := w.files[c.File]
 	if f == nil {
-		if len(w.files) >= maxWatched {
+		if len(w.files) >= maxWatcherEntries {
 			clear(w.files)
 		}
 		f = &watchedFile{maskPath(c.File), "none"}
 		w.files[c.File] = f
 	}
-	k := Kind{Start: w.startCount, Name: c.Name, File: f.glob, To: maskPath(c.To), Previous: f.previous}
-	f.previous = c.Name
+	k := Kind{Start: w.startCount, Name: c.Name, File: f.glob, To: maskPath(c.To), Previous: f.previousCall}
+	f.previousCall = c.Name
 	switch c.Name {
 	case "rename":
 		w.files[c.To] = &watchedFile{k.To, c.Name}
@@ -211,7 +211,7 @@ func (w *Watcher) count(c Call) (previous string, first *Tally) {
 	}
 	now := int64(w.rawClock.Now())
 	t := w.kinds[k]
-	if t == nil && len(w.kinds) < maxWatched {
+	if t == nil && len(w.kinds) < maxWatcherEntries {
 		t = &Tally{Kind: k, Example: c.File, First: now}
 		w.kinds[k] = t
 		first = t

@@ -14,12 +14,12 @@ func (s *Server) handleCall(ctx context.Context, call Call, f func(Decision) (in
 	w := s.opt.Watcher
 	caller, ok := fuse.FromContext(ctx)
 	if w == nil || !call.Own || call.Name == "" || !ok || caller.Pid == 0 {
-		return s.perform(ctx, call, f)
+		return s.performCall(ctx, call, f)
 	}
 	selected, first := w.observe(call, caller.Pid)
 	if first != nil {
 		before := s.durableVersion()
-		defer func() { w.setDurable(first, before, s.durableVersion()) }()
+		defer func() { w.setDurableVersions(first, before, s.durableVersion()) }()
 	}
 	for _, t := range selected {
 		if !t.After {
@@ -27,18 +27,18 @@ func (s *Server) handleCall(ctx context.Context, call Call, f func(Decision) (in
 		}
 	}
 	for _, t := range selected {
-		if !t.After && !s.hold(caller, t) {
+		if !t.After && !s.waitForTriggerRelease(caller, t) {
 			return syscall.EINTR
 		}
 	}
-	errno := s.perform(ctx, call, f)
+	errno := s.performCall(ctx, call, f)
 	for _, t := range selected {
 		// The kernel splits an unaligned write into several requests. The write has taken effect only after the last
 		// request.
-		written := int(t.written.Add(int64(call.Bytes)))
+		written := int(t.bytesWritten.Add(int64(call.Bytes)))
 		if t.After && (call.Op != Write || errno != 0 || written >= currentWriteSize(int(caller.Pid))) {
 			t.fireOnce(call)
-			defer s.hold(caller, t)
+			defer s.waitForTriggerRelease(caller, t)
 		}
 	}
 	return errno
@@ -54,8 +54,8 @@ func (s *Server) durableVersion() uint64 {
 }
 
 // waitForTriggerRelease blocks until the trigger is released. It returns false if the caller was killed.
-func (s *Server) hold(caller *fuse.Caller, t *armedTrigger) bool {
-	w := waiter{s: s, ctx: interruptedContext(caller), release: t.release}
+func (s *Server) waitForTriggerRelease(caller *fuse.Caller, t *armedTrigger) bool {
+	w := waiter{server: s, ctx: interruptedContext(caller), release: t.release}
 	return w.waitUntil(farFuture(), nil) == 0 && !callerKilled(w.ctx)
 }
 
