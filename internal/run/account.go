@@ -1,26 +1,28 @@
 package run
 
-// An Account is the latency breakdown of one time window: where a request's time went, what each node's threads did,
-// and the state of each link. It needs no baseline.
+// An Account is the latency breakdown of one time window: how a request's time was spent, what each node's threads did,
+// and the state of each link. An Account is computed without comparing the window with a baseline.
 type Account struct {
 	Window Window `json:"window"`
 	Start  int64  `json:"start_ns"`
 	End    int64  `json:"end_ns"`
 
 	// The following four fields describe the clients' view. They are empty if there is no client history.
-	Of      string  `json:"of,omitempty"`         // which requests Parts describes: reads, writes or requests
-	Latency float64 `json:"latency_ns,omitempty"` // mean latency of those requests, from due time to response
+	Of string `json:"of,omitempty"` // the kind of request that Parts describes: reads, writes or requests
+	// Latency is the mean latency of the requests named by Of, from their scheduled send time to their response.
+	Latency float64 `json:"latency_ns,omitempty"`
 	Offered float64 `json:"offered_per_s,omitempty"`
 	Served  float64 `json:"served_per_s,omitempty"` // rate of successful responses, counted at the time of the response
 
 	Source string `json:"source,omitempty"` // source of Parts: [FromSockets], [FromStages] or [FromKernel]
-	Parts  []Part `json:"parts,omitempty"`  // largest first; the parts sum to Latency, if that is known
+	// the shares of a request's time, largest first; they sum to Latency, if Latency is known
+	Parts []Part `json:"parts,omitempty"`
 
-	// SlowParts is the breakdown of the requests that took at least SlowFrom at the node that the clients call. It is
-	// set only if Source is [FromSockets].
+	// SlowParts is the latency breakdown of only the slow requests: the requests that took at least SlowFrom at the
+	// node that the clients call. It is set only if Source is [FromSockets].
 	SlowParts []Part  `json:"slow_parts,omitempty"`
 	SlowFrom  float64 `json:"slow_from_ns,omitempty"`
-	SlowShare float64 `json:"slow_share,omitempty"` // those slow requests as a fraction of all requests
+	SlowShare float64 `json:"slow_share,omitempty"` // the requests in SlowParts as a fraction of all requests
 
 	Nodes []NodeAccount `json:"nodes"`
 	Links []LinkAccount `json:"links,omitempty"`
@@ -31,12 +33,12 @@ type Window string
 
 // Values of [Window].
 const (
-	WholeRun       Window = "run"      // all observed time; there was no slowdown, or no baseline
+	WholeRun       Window = "run"      // all observed time; used if the run had no slowdown or no baseline
 	BaselineWindow Window = "baseline" // the period with which a slowdown is compared
 	SlowdownWindow Window = "slowdown" // the period of a slowdown; see [SlowTime]
 )
 
-// Sources of an account's parts.
+// Values of [Account.Source], which states how the latency breakdown was obtained.
 const (
 	FromSockets = "sockets" // measured: the kernel timed each request
 	FromStages  = "stages"  // measured: taken from the target's trace records
@@ -51,7 +53,7 @@ const (
 	OnCPU       State = "on_cpu"
 	Runnable    State = "runnable"  // waiting for a CPU that another task holds
 	Throttled   State = "throttled" // waiting for the next period of a CPU quota
-	InDisk      State = "disk"      // in syncs and other file calls
+	InDisk      State = "disk"      // in fsync and other file system calls
 	InGC        State = "gc"
 	InCodec     State = "serialization"
 	OnLocks     State = "locks"
@@ -62,7 +64,7 @@ const (
 	OnDependent State = "downstream"  // requests only: waiting for a downstream dependency
 	Queued      State = "queue"       // requests only: waiting for a free client or, at a node, for a free worker
 	Asleep      State = "blocked"     // requests only: asleep in the program, on a timer or for another thread
-	Unexplained State = "unexplained" // the rest, which reports call unattributed
+	Unexplained State = "unexplained" // time that no other state accounts for; reports label it "unattributed"
 )
 
 // States lists all states in the order of a stacked chart.
@@ -71,8 +73,8 @@ var States = []State{
 	Asleep, Queued, Unexplained,
 }
 
-// A Part is the mean time that one request spends in a state. Time spent queueing because of a cause counts towards
-// that cause.
+// A Part is the mean time that one request spends in one [State]. If a request queues because of some other cause, such
+// as a slow disk, the queueing time is attributed to that cause.
 type Part struct {
 	State State   `json:"state"`
 	Node  string  `json:"node,omitempty"`
@@ -87,8 +89,9 @@ type NodeAccount struct {
 	Role string `json:"role,omitempty"`
 	// Time is in thread-seconds per second, so it can exceed 1. Idle time is left out. A state that is missing was not
 	// measured.
-	Time      map[State]float64 `json:"time"`
-	Saturated []string          `json:"saturated,omitempty"` // resources at their limit, by their names in [Culprits]
+	Time map[State]float64 `json:"time"`
+	// Saturated lists the node's resources that are at their limit, by their names in [Culprits].
+	Saturated []string `json:"saturated,omitempty"`
 }
 
 // A LinkAccount is the state of the link between two nodes, or between a node and "client".
@@ -103,19 +106,21 @@ type LinkAccount struct {
 // A Bottleneck is the cause with the largest share of a request's time in one window: the run's worst slowdown, or the
 // whole run if it had none. Without a client history, a request's time is the sum of the estimated waits.
 type Bottleneck struct {
-	Culprit  string   `json:"culprit"` // one of [Culprits], or [CulpritUnknown]
+	Culprit  string   `json:"culprit"` // the root cause: one of [Culprits], or [CulpritUnknown]
 	Node     string   `json:"node"`
 	Role     string   `json:"role"`
-	Peer     string   `json:"peer,omitempty"`   // the other end, if one link is the cause
+	Peer     string   `json:"peer,omitempty"`   // the other end of the link, if the cause is a single link
 	Shared   bool     `json:"shared,omitempty"` // the cause affects all nodes; Node is the node that clients wait for
 	Share    float64  `json:"share"`            // fraction of a request's time, 0..1
 	Evidence []string `json:"evidence"`
 	Text     string   `json:"text"`             // one-sentence summary
-	Remedy   string   `json:"remedy,omitempty"` // the usual mitigation, as in [Suspect]
-	Command  string   `json:"command,omitempty"`
+	Remedy   string   `json:"remedy,omitempty"` // the usual mitigation for the root cause; see [RemedyFor]
+	// Command is a shell command that shows the same cause on a production host.
+	Command string `json:"command,omitempty"`
 
-	Window     Window `json:"window"`
-	Start      int64  `json:"start_ns"`
-	End        int64  `json:"end_ns"`
-	NoBaseline bool   `json:"no_baseline,omitempty"` // the run has no faster period to compare the window with
+	Window Window `json:"window"`
+	Start  int64  `json:"start_ns"`
+	End    int64  `json:"end_ns"`
+	// NoBaseline is set if the run has no faster period with which the window could be compared.
+	NoBaseline bool `json:"no_baseline,omitempty"`
 }

@@ -1,11 +1,12 @@
 package run
 
-// Event types of operator actions. In the events of an action, [Event.Fix] holds the action's id.
+// Event types of operator actions, such as a membership change or a compaction. In the events of an action, [Event.Fix]
+// holds the action's id.
 const (
-	// ActionStarted records the start of an action. It sets Fix, Kind, Nodes and Requested.
+	// ActionStarted records the start of an action. The event sets the fields Fix, Kind, Nodes and Requested.
 	ActionStarted EventType = "action.started"
-	// ActionEnded records the outcome of an action. It sets Fix, Kind, Nodes, Measured and Bit, and Text explains the
-	// outcome.
+	// ActionEnded records the outcome of an action. The event sets the fields Fix, Kind, Nodes and Measured. Its Bit
+	// field records whether the action took effect, and Text explains the outcome.
 	ActionEnded EventType = "action.ended"
 	// MemberChanged records that the membership of Node changed. Kind is the new state, such as [MemberRemoved].
 	MemberChanged EventType = "member"
@@ -29,8 +30,8 @@ type Action struct {
 	Kind  string `json:"kind"`
 	Start int64  `json:"start_ns"` // start time; the planned time if the action never started
 	Done  int64  `json:"done_ns"`  // time when the action was verified or failed; 0 if neither happened
-	// End is the end of the period that an expectation's `during` refers to: Done, or the end of the action's `for` if
-	// that is later.
+	// End is the end of the period that the `during` clause of an expectation refers to. It equals Done, or the end of
+	// the action's `for` duration if that is later.
 	End int64 `json:"end_ns"`
 
 	Nodes     []string       `json:"nodes"`
@@ -38,11 +39,11 @@ type Action struct {
 	Measured  map[string]any `json:"measured"`
 	Verified  Bit            `json:"verified"`
 	Why       string         `json:"why,omitempty"`
-	Rejected  string         `json:"rejected,omitempty"` // the store's message, if it refused
+	Rejected  string         `json:"rejected,omitempty"` // the store's error message, if the store refused the action
 
 	// Before is the client performance in the baseline, and During is the client performance from Start to End. Each is
 	// nil if the run has no such period.
 	Before *Pace `json:"before,omitempty"`
 	During *Pace `json:"during,omitempty"`
-	Errors int64 `json:"errors"` // operations from Start to End that failed or have an unknown outcome
+	Errors int64 `json:"errors"` // number of operations from Start to End that failed or have an unknown outcome
 }

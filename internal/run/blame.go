@@ -1,17 +1,19 @@
 package run
 
-// NotChecked is the verdict of a [Consistency], [Durability], [Replicas], [Progress], [Load] or diagnosis [Answer] that
-// had nothing to check. It is never a pass.
+// NotChecked is the verdict of a check that had no data to examine. It never counts as a pass. It can be the verdict of
+// [Consistency], [Durability], [Replicas], [Progress] or [Load], or the [Answer] of a diagnosis.
 const NotChecked = "not_checked"
 
 // A FailedNode is a node that did not start, exited by itself, or did not recover after all faults were healed.
 type FailedNode struct {
-	Node       string   `json:"node"`
-	State      string   `json:"state"`                 // for example "is not ready: it does not answer"
-	FirstError string   `json:"first_error,omitempty"` // the log line that most likely explains the failure
-	Log        string   `json:"log,omitempty"`         // the file with that line, relative to the run's directory
-	LogTail    []string `json:"log_tail,omitempty"`    // the last lines of the node's log
-	Exited     int64    `json:"exited_ns,omitempty"`   // time when the process exited unexpectedly; 0 if it did not
+	Node string `json:"node"`
+	// the node's condition, such as "is not ready: it does not answer"
+	State      string `json:"state"`
+	FirstError string `json:"first_error,omitempty"` // the log line that most likely explains the failure
+	// the log file that contains FirstError, relative to the run's directory
+	Log     string   `json:"log,omitempty"`
+	LogTail []string `json:"log_tail,omitempty"`  // the last lines of the node's log
+	Exited  int64    `json:"exited_ns,omitempty"` // time when the process exited unexpectedly; 0 if it did not
 }
 
 // Guarantees are the properties that a store's documentation promises under the settings of a run.
@@ -31,7 +33,7 @@ type Guarantees struct {
 	Txn       *Claim `json:"txn,omitempty"`
 	Isolation string `json:"isolation,omitempty"`
 
-	// Consecutive is set if each write raises the store's revision by one, and nothing else does.
+	// Consecutive is set if each write raises the store's revision number by one, and nothing else changes that number.
 	Consecutive bool `json:"consecutive_revisions,omitempty"`
 }
 
@@ -45,7 +47,8 @@ func (g *Guarantees) Of(workload string) *Claim {
 type Claim struct {
 	Promised Promised `json:"promised"`
 	Text     string   `json:"text"` // one sentence that names the store and the relevant settings
-	// Except lists what voids the guarantee: fault or fix kinds, their families, or [AnyExit].
+	// Except lists the conditions under which the guarantee does not apply: kinds of faults or fixes, families of such
+	// kinds, or [AnyExit].
 	Except []string `json:"except,omitempty"`
 }
 
@@ -64,8 +67,8 @@ const (
 
 // A Breach states whether a violation breaks a guarantee that the store documents.
 type Breach struct {
-	Verdict string `json:"verdict"` // broken, not_promised, undeclared, unknown
-	Text    string `json:"text"`    // a full sentence, shown under the verdict
+	Verdict string `json:"verdict"` // "broken", "not_promised", "undeclared" or "unknown"
+	Text    string `json:"text"`    // an explanation in a full sentence, shown under the run's verdict
 }
 
 // Verdicts of a [Breach].

@@ -2,8 +2,8 @@ package run
 
 import "time"
 
-// A Cause explains why a probe did not verify a fault or its removal. It is stored among the fault's measured values
-// and selects the advice that reports print. Older runs have none.
+// A Cause explains why a probe could not verify a fault or its removal. It is stored in [Fault.Measured] and selects
+// the advice that reports print. Runs recorded by older versions have no Cause.
 type Cause string
 
 // Values of [Cause].
@@ -17,17 +17,17 @@ const (
 	OutsideDisk  Cause = "outside_disk"      // the node writes to files that disk faults cannot affect
 )
 
-// OnlyLate is a key of a fault's measured values. Its value is true if a crash took effect, and the only deviation was
-// that the restart came later than requested.
+// OnlyLate is a key in [Fault.Measured]. Its value is true if an injected crash took effect, and the only deviation
+// from the request was that the node restarted too late.
 const OnlyLate = "only_restart_late"
 
-// Keys of a fault's measured values: the [Cause], and the fault duration that the probe needs.
+// Keys in [Fault.Measured] for the [Cause], and for the minimum fault duration that the probe needs.
 const (
 	causeKey    = "cause"
 	needsForKey = "needs_for_ns"
 )
 
-// Mark adds the cause to measured values, which may be nil, and returns them.
+// Mark adds the cause to a fault's measured values, which may be nil, and returns the resulting map.
 func (c Cause) Mark(values map[string]any) map[string]any {
 	if values == nil {
 		values = map[string]any{}
@@ -36,8 +36,9 @@ func (c Cause) Mark(values map[string]any) map[string]any {
 	return values
 }
 
-// MarkTooShort adds [TooShort] to measured values, together with needs, the fault duration that gives the probe enough
-// samples. It rounds needs up to whole seconds, and keeps a longer duration that the values already have.
+// MarkTooShort adds the cause [TooShort] to a fault's measured values, and returns the resulting map. It also stores
+// needs, the fault duration that would give the probe enough samples, rounded up to whole seconds. If the values
+// already hold a longer duration, that duration is kept.
 func MarkTooShort(values map[string]any, needs time.Duration) map[string]any {
 	needs = max((needs + time.Second - 1).Truncate(time.Second), Fault{Measured: values}.NeedsFor())
 	values = TooShort.Mark(values)
@@ -51,8 +52,8 @@ func CauseOf(values map[string]any) Cause {
 	return Cause(c)
 }
 
-// NeedsFor returns the duration that a [TooShort] fault needs for its probe to get enough samples, or 0 if none is
-// recorded.
+// NeedsFor returns how long a fault with the cause [TooShort] would have to last for its probe to get enough samples.
+// It returns 0 if no such duration is recorded.
 func (f Fault) NeedsFor() time.Duration {
 	switch v := f.Measured[needsForKey].(type) {
 	case int64:

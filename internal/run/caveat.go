@@ -17,5 +17,5 @@ func (e *Expectation) AddCaveat(caveat string) {
 	e.Caveat = caveat
 }
 
-// Finding returns Why without the caveat.
+// Finding returns the explanation in e.Why without the caveat at its end.
 func (e Expectation) Finding() string { return strings.TrimSuffix(e.Why, caveatSeparator+e.Caveat) }

@@ -12,16 +12,16 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// FS returns a file system for the directory of a run or a campaign, whose content is untrusted. It opens only regular
-// files and directories, and follows no symbolic link that leads out of dir. dir itself may be a link, as runs/latest
-// is.
+// FS returns a file system for reading the directory of a run or a campaign, whose content is untrusted. The file
+// system opens only regular files and directories, and follows no symbolic link that leads out of dir. dir itself may
+// be a symbolic link, such as runs/latest.
 func FS(dir string) fs.FS { return confinedFS(dir) }
 
 // A confinedFS is the path of a directory, and implements the file system that [FS] returns.
 type confinedFS string
 
-// inRoot opens dir as an [os.Root], calls use with it, and closes it. Opening the directory for each call means that an
-// FS needs no Close method.
+// withRoot opens dir as an [os.Root], calls use with the root and name, and closes the root. Because the directory is
+// opened for each call, an FS needs no Close method.
 func inRoot[T any](dir confinedFS, name string, use func(*os.Root, string) (T, error)) (v T, err error) {
 	if !fs.ValidPath(name) || dir == "" {
 		return v, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
@@ -88,8 +88,8 @@ func Inside(dir, name string) error {
 	return &fs.PathError{Op: "open", Path: filepath.Join(dir, name), Err: errors.Unwrap(err)}
 }
 
-// Members returns the ids of the runs in dir, which may be a store or a campaign's directory. Unlike [List], it
-// includes links to runs elsewhere only if dir is a store.
+// Members returns the ids of the runs in dir, which is either a run store (see [StoreDir]) or a campaign's directory.
+// Unlike [List], it follows links to runs outside dir only if dir is a run store.
 func Members(dir string) []string {
 	ids, _ := List(dir) // an unreadable directory counts as empty
 	if filepath.Base(dir) == StoreDir {

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// CrashFile holds the stack of a brownout process that crashed during the run. Such a run is inconclusive.
+// CrashFile is the name of the file that holds the stack trace of a brownout process that crashed during the run. Such
+// a run is inconclusive.
 const CrashFile = "crash.txt"
 
 // MarkCrashed makes the result of a run that has a [CrashFile] inconclusive. Anything that the run recorded may be an

@@ -29,7 +29,7 @@ const (
 	CulpritBackground  = "background"   // a snapshot, compaction or defragmentation
 	CulpritElection    = "election"     // requests wait for a new leader
 	CulpritRecovery    = "recovery"     // a restarted node replays its log
-	CulpritRefused     = "refused"      // the store answers requests with an error
+	CulpritRefused     = "refused"      // the store rejects requests with an error
 )
 
 // CulpritUnknown is the culprit of a [Bottleneck] whose cause no measurement identifies.

@@ -1,5 +1,5 @@
-// Package run defines the files of a run directory, the only interface between the half of brownout that records a run
-// and the half that judges it. It holds types, names, readers and writers.
+// Package run defines the files in a run's directory: their names, their types, and functions to read and write them.
+// These files are the only interface between the part of brownout that records a run and the part that judges it.
 package run
 
 // Names of the files in a run's directory. All paths are relative to it.
@@ -15,7 +15,7 @@ const (
 	ResultFile    = "result.json"
 	JUnitFile     = "junit.xml"
 	SummaryFile   = "summary.md"
-	ViolationsDir = "violations" // operations, timeline and porcupine visualization of each conflict
+	ViolationsDir = "violations" // one set of files per consistency violation: operations, timeline, porcupine view
 	NodesDir      = "nodes"
 	CleanupFile   = "cleanup.json"
 )

@@ -3,23 +3,23 @@ package run
 // An EventType names the kind of an [Event].
 type EventType string
 
-// Event types. Each comment names the fields of [Event] that the type sets. Events are the judge's only source for what
-// happened in a run.
+// Event types. Each comment names the fields of [Event] that an event of that type sets. The code that judges a run
+// learns what happened in it only from these events.
 const (
 	PhaseStarted EventType = "phase"      // PhaseStarted records that Phase began at T.
-	PhaseHeld    EventType = "phase.held" // PhaseHeld records that the user extended Phase by holding it.
-	// PhaseReleased records that the user released a held Phase. Text describes the extension, and plan.json has the
-	// later end.
+	PhaseHeld    EventType = "phase.held" // PhaseHeld records that the user paused the timeline, which extends Phase.
+	// PhaseReleased records that the user resumed the timeline after [PhaseHeld]. Text describes by how much Phase was
+	// extended, and plan.json holds the new end of the phase.
 	PhaseReleased EventType = "phase.released"
 	LoadStarted   EventType = "load.started" // LoadStarted records the start of the load. Data is a [LoadStartData].
 	LoadEnded     EventType = "load.ended"   // LoadEnded records the end of the load. Data is a [LoadData].
-	// Violated records a violation that ends the run early. Text describes it, Data is a [ViolatedData], and T is when
-	// the run began to stop.
+	// Violated records a consistency violation that ends the run early. Text describes the violation, Data is a
+	// [ViolatedData], and T is the time when the run began to stop.
 	Violated EventType = "violation"
 	// FaultFired records that the injection of a fault began at T. It sets Fault, Kind, Nodes, Provider and Requested.
 	FaultFired EventType = "fault.fired"
-	// FaultMeasured records whether the probe saw a fault take effect. It sets Fault, Measured and Bit. Text explains
-	// the outcome, and Data is a [MeasureData].
+	// FaultMeasured records, in the Bit field, whether the probe saw a fault take effect. It also sets Fault and
+	// Measured. Text explains the outcome, and Data is a [MeasureData].
 	FaultMeasured EventType = "fault.measured"
 	// FaultHealed records that the effect of Fault was gone at T. Data is a [HealData].
 	FaultHealed EventType = "fault.healed"
@@ -33,13 +33,14 @@ const (
 	FaultChanged EventType = "fault.changed"
 	// FaultRemoved records that the user healed a fault early. It sets Fault, Kind and Nodes.
 	FaultRemoved EventType = "fault.removed"
-	// RoleMoved records that the node of Fault lost the role by which it was selected. Text describes the change.
+	// RoleMoved records that the node affected by Fault lost the role, such as leader, by which the fault had selected
+	// it. Text describes the change.
 	RoleMoved EventType = "fault.role"
 	// FixApplied records that a fix was completed at T. It sets Fix, Kind, Nodes and Requested, and Fault if the fix
 	// changes a fault. Data is a [FixData].
 	FixApplied EventType = "fix.applied"
-	// FixMeasured records in Bit whether a fix took effect. It also sets Fix, Kind and Measured, and Text explains the
-	// outcome.
+	// FixMeasured records, in the Bit field, whether a fix took effect. It also sets Fix, Kind and Measured, and Text
+	// explains the outcome.
 	FixMeasured EventType = "fix.measured"
 	// LeaderChanged records that Node is the new leader, or that there is no leader if Node is "". Data is a
 	// [LeaderData].
@@ -55,7 +56,8 @@ const (
 	// ReplicaState records the state of Node as a [ReplicaData] in Data. If the state is unknown, Text gives the
 	// reason.
 	ReplicaState EventType = "replica.state"
-	// TrialStarted records that a search begins a plan or a crash point. Data is a [TrialData].
+	// TrialStarted records that a search begins its next trial, which is a generated fault plan or a crash point. Data
+	// is a [TrialData].
 	TrialStarted  EventType = "trial.started"
 	ReplicasEqual EventType = "replicas.equal" // ReplicasEqual records that all replicas matched at a checkpoint.
 	// NodesNotBack records that nodes had not recovered at a checkpoint, so no further fault starts. Text has the
@@ -69,7 +71,8 @@ const (
 	NodeStood EventType = "node.stood"
 	// FinalReads records that the written keys were read back after the load. Data is a [FinalReadsData].
 	FinalReads EventType = "final.reads"
-	// HostNoise records the host noise that was measured during Phase. Data is a [HostData].
+	// HostNoise records the interference from other activity on the host that was measured during Phase. Data is a
+	// [HostData].
 	HostNoise EventType = "host.noise"
 	// CacheReport records the totals of the writes to the downstream cache. Data is a [CacheData].
 	CacheReport EventType = "cache.report"
@@ -81,14 +84,15 @@ const (
 	Note     EventType = "note" // Note records an informational message in Text.
 )
 
-// Kinds of a [Note]; see also [WarningNote].
+// Values of [Event.Kind] for a [Note] event; see also [WarningNote].
 const (
 	ClusterNote = "cluster" // the cluster is up, and its setup has run
-	DetailNote  = "detail"  // a fact about the testbed that the live view leaves out
+	DetailNote  = "detail"  // a detail about the testbed, which the live display does not show
 )
 
-// Unsettled is the Kind of the [TestbedFailed] event that older runs have in place of [StoreFailed]: the nodes did not
-// settle after the run. [ReadEvents] sets Node to the node that was furthest behind, and Text to that node's state.
+// Unsettled is a Kind of [TestbedFailed] event that only older runs have, in place of [StoreFailed]. It means that the
+// nodes did not become ready and catch up after the run. [ReadEvents] sets Node to the node that was furthest behind,
+// and Text to that node's state.
 const Unsettled = "unsettled"
 
 // An Event is one line of events.jsonl.
@@ -105,15 +109,16 @@ type Event struct {
 	Provider  string         `json:"provider,omitempty"`
 	Requested map[string]any `json:"requested,omitempty"`
 	Measured  map[string]any `json:"measured,omitempty"`
-	Bit       Bit            `json:"bit,omitempty"`
-	Healed    Healed         `json:"healed,omitempty"`
-	Text      string         `json:"text,omitempty"`
-	Tail      []string       `json:"tail,omitempty"`   // the end of the log or the output that explains a failure
-	Remedy    string         `json:"remedy,omitempty"` // for a [FaultFailed] event, what to change in the scenario
-	Data      map[string]any `json:"data,omitempty"`   // written by [Pack], read by [Unpack]
+	// Bit records whether a probe verified that the fault, fix, action or resource limit took effect.
+	Bit    Bit            `json:"bit,omitempty"`
+	Healed Healed         `json:"healed,omitempty"`
+	Text   string         `json:"text,omitempty"`
+	Tail   []string       `json:"tail,omitempty"`   // the end of the log or the output that explains a failure
+	Remedy string         `json:"remedy,omitempty"` // for a [FaultFailed] event, what to change in the scenario
+	Data   map[string]any `json:"data,omitempty"`   // written by [Pack], read by [Unpack]
 }
 
-// Bit records whether an independent probe verified that a fault took effect.
+// Bit records whether an independent probe verified that a fault took effect: yes, no or unmeasured.
 type Bit string
 
 // Values of [Bit].
@@ -138,7 +143,7 @@ type Sample struct {
 	Node   string `json:"node"`            // a node's name, "host" or "client"
 	Source string `json:"source"`          // for example [CgroupSource]
 	Group  string `json:"group,omitempty"` // Node's group, if the cluster declares several
-	// keyed by the names in [Metrics]; counters are totals, not rates
+	// Values is keyed by the metric names in [Metrics]. A counter's value is a running total, not a rate.
 	Values map[string]float64 `json:"values"`
 }
 

@@ -7,8 +7,8 @@ import (
 
 // An Excerpt is the end of a log or of a command's output, which an error quotes after its summary.
 type Excerpt struct {
-	Source string // [Log] or [Output]
-	Tail   string // the last lines; "" if there are none
+	Source string // where the text comes from: [Log] or [Output]
+	Tail   string // the last lines of the log or output; "" if there are none
 }
 
 // Sources of an [Excerpt].
@@ -17,7 +17,7 @@ const (
 	Output = "output"
 )
 
-// String returns the clause with which an error quotes the excerpt.
+// String returns the text that an error appends to its message in order to quote the excerpt.
 func (e Excerpt) String() string {
 	switch {
 	case e.Tail != "":
@@ -34,7 +34,7 @@ type quotingError interface {
 	Excerpt() Excerpt
 }
 
-// An OutputError is an error with the log or the output that may explain it.
+// An OutputError is an error together with an excerpt of the log or the command output that may explain it.
 type OutputError struct {
 	Err    error
 	Quoted Excerpt
@@ -46,7 +46,7 @@ func (e *OutputError) Unwrap() error { return e.Err }
 // Excerpt returns the log or output that the error quotes.
 func (e *OutputError) Excerpt() Excerpt { return e.Quoted }
 
-// excerptsOf returns the non-empty excerpts in an error's tree, the outermost first.
+// collectExcerpts returns the non-empty excerpts in an error's tree, the outermost first.
 func excerptsOf(err error) (all []Excerpt) {
 	if q, ok := err.(quotingError); ok && q.Excerpt().Tail != "" {
 		all = append(all, q.Excerpt())

@@ -2,8 +2,8 @@ package run
 
 // FailureData is the data of a [StoreFailed] event.
 type FailureData struct {
-	// The embedded interval is the period in which brownout waited for the store. It is zero for [AtStart], because the
-	// run's clock has not started then.
+	// The embedded interval is the period in which brownout waited for the store. It is zero if Stage is [AtStart],
+	// because the run's clock has not started at that stage.
 	Still
 	Stage Stage        `json:"stage"`
 	Nodes []FailedNode `json:"nodes,omitempty"`
@@ -15,18 +15,21 @@ type FailureData struct {
 	// [Rivals].
 	Contested int64 `json:"contested_ns,omitempty"`
 
-	// The remaining fields measure other possible explanations of the failure, each as a fraction of the wait.
+	// The remaining fields measure interference that may explain the failure without a defect in the store. Each is a
+	// fraction, 0..1, of the period in which brownout waited.
 
-	ForeignCPU  float64  `json:"foreign_cpu"` // CPU use of other processes; at the first start, the nodes' too
+	ForeignCPU  float64  `json:"foreign_cpu"` // CPU use of other processes; for [AtStart], it includes the nodes
 	StolenCPU   float64  `json:"stolen_cpu"`
 	DiskStalled float64  `json:"disk_stalled"`
-	CPUWait     *float64 `json:"cpu_wait,omitempty"`  // run-queue wait of the node that waited longest
-	Stopped     float64  `json:"stopped"`             // a node was stopped, frozen, throttled or unreachable
-	Unwatched   float64  `json:"unwatched"`           // brownout itself was stalled
-	Throttled   float64  `json:"throttled,omitempty"` // an outer CPU quota stalled brownout
+	CPUWait     *float64 `json:"cpu_wait,omitempty"` // run-queue wait of the node that waited longest for a CPU
+	// time in which a node was stopped, frozen, throttled or unreachable
+	Stopped   float64 `json:"stopped"`
+	Unwatched float64 `json:"unwatched"`           // time in which brownout itself was stalled
+	Throttled float64 `json:"throttled,omitempty"` // time in which a CPU quota on brownout's own cgroup stalled it
 }
 
-// A Stage is the step that a store did not complete.
+// A Stage is a step in the start or the recovery of a store. [FailureData] names the step that the store failed to
+// complete.
 type Stage string
 
 // Values of [Stage], in the order in which a run reaches them.

@@ -147,16 +147,18 @@ func ReadEvents(fsys fs.FS) ([]Event, error) {
 
 // A Change is one line of cleanup.json: a change that the run made to the host, and its state.
 type Change struct {
-	Kind  string `json:"kind"`
-	Name  string `json:"name"`
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	// Born is the start time of a process in clock ticks since boot. It detects the reuse of a pid.
 	Born  uint64 `json:"born,omitempty"`
 	Run   string `json:"run,omitempty"`
-	State string `json:"state"` // made, undone, failed
+	State string `json:"state"` // "made", "undone" or "failed"
 	Error string `json:"error,omitempty"`
 }
 
-// Residue lists the changes to the host that a run's journal, cleanup.json, does not record as reverted. The changes of
-// a killed run may have been removed since. A run without a journal changed nothing.
+// Residue describes each change to the host that cleanup.json, the run's journal of such changes, does not record as
+// reverted. If the run was killed, the listed changes may have been reverted since. A run without a journal changed
+// nothing.
 func Residue(fsys fs.FS) []string {
 	residue := []string{}
 	for c, err := range readLines[Change](fsys, CleanupFile) {
@@ -226,7 +228,7 @@ func decodeLine(line []byte, v any) error {
 	return nil
 }
 
-// ErrTruncated is the error for a line that ends early, as the last line of a killed run's file may.
+// ErrTruncated is the error for an incomplete line. The last line of a file can be incomplete if the run was killed.
 var ErrTruncated = errors.New("the line is truncated")
 
 // explainTruncatedLine replaces an EOF error with [ErrTruncated]. It returns other errors unchanged.

@@ -1,6 +1,7 @@
 package run
 
-// Fix describes one mitigation: the request, whether it took effect, and how much performance it restored.
+// Fix describes one mitigation that a run applied during a fault: the request, whether it took effect, and how much
+// performance it restored.
 type Fix struct {
 	ID        string         `json:"id"`
 	Kind      string         `json:"kind"`
@@ -14,20 +15,21 @@ type Fix struct {
 	TookHold Bit    `json:"took_hold"`
 	Why      string `json:"why,omitempty"`
 
-	// Before, Slow and Fixed are the client performance in the baseline, in the faulty period before the fix, and from
-	// the fix up to the next fix or the end of the last fault. Each is nil if the run has no such period.
+	// Before, Slow and Fixed are the client performance in three periods. Before covers the baseline. Slow covers the
+	// time under the fault before the fix. Fixed covers the time from the fix to the next fix or to the end of the last
+	// fault. Each is nil if the run has no such period.
 	Before *Pace `json:"before,omitempty"`
 	Slow   *Pace `json:"slow,omitempty"`
 	Fixed  *Pace `json:"fixed,omitempty"`
 
-	// Regained is the fraction of the degradation that the fix undid, in the metric that Lost names: 1 is all of it,
-	// and a negative value means that the fix made it worse. Regained and Lost are absent if the degradation was too
-	// small.
+	// Regained is the fraction of the degradation that the fix undid, measured in the metric that Lost names. It is 1
+	// if the fix undid the whole degradation, and negative if the fix made the metric worse. Regained and Lost are
+	// absent if the degradation was too small to measure.
 	Regained *float64 `json:"regained,omitempty"`
 	Lost     string   `json:"lost,omitempty"` // the degraded metric: p50, p99 or throughput
 }
 
-// Pace is the latency and throughput that clients saw.
+// Pace is the latency and throughput that clients saw in one period.
 type Pace struct {
 	P50        int64   `json:"p50_ns"`
 	P99        int64   `json:"p99_ns"`

@@ -5,10 +5,12 @@ import (
 	"strings"
 )
 
-// ClaimsLeadership is the [FailedNode.State] of each of several nodes that claim to be the leader of the same group.
+// ClaimsLeadership is the value of [FailedNode.State] for a node that claims to be the leader while another node of the
+// same group does too.
 const ClaimsLeadership = "claims to be the leader"
 
-// RivalClaims returns a sentence saying that the given nodes, two or more, all claim to be the leader.
+// RivalClaims returns a sentence which states that the given nodes all claim to be the leader. There must be at least
+// two nodes.
 func RivalClaims(nodes []string) string {
 	last := len(nodes) - 1
 	quantifier := "all"

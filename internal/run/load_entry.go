@@ -1,6 +1,7 @@
 package run
 
-// A LoadEntry records the requested and the offered load of one entry of timeline.load. Retries do not count.
+// A LoadEntry compares the requested with the offered load for one entry of the scenario's timeline.load, which changes
+// the load for a period. Retries are not counted.
 type LoadEntry struct {
 	ID        string `json:"id"`
 	Name      string `json:"name,omitempty"`
@@ -8,19 +9,20 @@ type LoadEntry struct {
 	Start     int64  `json:"start_ns"`
 	End       int64  `json:"end_ns"`
 	Verified  Bit    `json:"verified"`
-	Why       string `json:"why"` // the measurement, or why the entry is not verified
+	Why       string `json:"why"` // a description of the measurement, or the reason why the entry is not verified
 
 	LoadRates // mean rates over the whole entry
 	// Deviation is the largest relative difference between the offered and the requested rate in any one second.
 	Deviation float64      `json:"deviation"`
 	Seconds   []LoadSecond `json:"seconds"`
 	Shares    []LoadShare  `json:"shares,omitempty"`
-	// time from the entry's end until performance was back at baseline; -1 if it never was
+	// Recovery is the time from the entry's end until performance was back at the baseline's level, or -1 if
+	// performance never recovered.
 	Recovery int64 `json:"recovery_ns"`
 }
 
-// LoadRates are operations per second. An operation is offered when the load generator has it ready for a client, and
-// sent when a client is free for it.
+// LoadRates holds rates in operations per second. An operation counts as offered when the load generator has it ready
+// for a client, and as sent when a client is free to send it.
 type LoadRates struct {
 	RequestedPerS float64 `json:"requested_per_s"`
 	OfferedPerS   float64 `json:"offered_per_s"`

@@ -16,25 +16,25 @@ type Manifest struct {
 	Argv      []string            `json:"argv"`
 	Version   string              `json:"version"`
 	Go        string              `json:"go"`
-	Modules   map[string]string   `json:"modules"`  // version by module path
-	Binaries  map[string]string   `json:"binaries"` // SHA-256 by binary name
+	Modules   map[string]string   `json:"modules"`  // version of each Go module, by module path
+	Binaries  map[string]string   `json:"binaries"` // SHA-256 of each binary, by binary name
 	Host      Host                `json:"host"`
 	Network   Network             `json:"network"`
-	Providers map[string]Provider `json:"providers"` // chosen and rejected mechanisms, by fault id
+	Providers map[string]Provider `json:"providers"` // the chosen and the rejected injection mechanisms, by fault id
 	Sysctls   map[string]string   `json:"sysctls"`
 	// Mechanisms records how the cluster is implemented: cgroup mode, disk, uid, scheduling of the link emulator, and
 	// so on.
 	Mechanisms map[string]string `json:"mechanisms"`
 
-	Placement *Placement `json:"placement,omitempty"` // nil in older runs
+	Placement *Placement `json:"placement,omitempty"` // nil in runs recorded by older versions
 }
 
 // Placement records on which CPUs the testbed and the nodes ran, as lists such as "0-3,8".
 type Placement struct {
 	Allowed string            `json:"allowed"`           // CPUs that brownout may use
-	Testbed string            `json:"testbed,omitempty"` // CPUs of the testbed; empty without a placement
-	Nodes   map[string]string `json:"nodes,omitempty"`   // CPUs by node name
-	Why     string            `json:"why,omitempty"`     // why there is no placement
+	Testbed string            `json:"testbed,omitempty"` // CPUs of the testbed; empty if no CPUs were assigned
+	Nodes   map[string]string `json:"nodes,omitempty"`   // CPUs of each node, by node name
+	Why     string            `json:"why,omitempty"`     // the reason why no CPUs were assigned
 }
 
 // Host describes the machine.
@@ -46,7 +46,7 @@ type Host struct {
 	CPUs        int      `json:"cpus"`
 	MemoryBytes int64    `json:"memory_bytes"`
 	Clocksource string   `json:"clocksource"`
-	CgroupMode  string   `json:"cgroup_mode"` // v1, v2, hybrid
+	CgroupMode  string   `json:"cgroup_mode"` // "v1", "v2" or "hybrid"
 	Controllers []string `json:"controllers"` // cgroup controllers, such as "cpu:v1"
 	Filesystem  string   `json:"filesystem"`  // file system of the run directory
 
@@ -63,11 +63,12 @@ type Network struct {
 	MTU        int               `json:"mtu"`
 	Congestion string            `json:"congestion"` // TCP congestion control in use
 	Offloads   map[string]bool   `json:"offloads"`
-	TCP        map[string]string `json:"tcp"` // settings of the nodes' namespaces, net.ipv4.*
+	TCP        map[string]string `json:"tcp"` // the net.ipv4.* sysctls of the nodes' network namespaces
 }
 
 // Provider is the mechanism chosen for a fault.
 type Provider struct {
-	Name    string            `json:"name"`
-	Refused map[string]string `json:"refused,omitempty"` // why each other mechanism was rejected, by name
+	Name string `json:"name"`
+	// the reason why each other mechanism was rejected, by its name
+	Refused map[string]string `json:"refused,omitempty"`
 }

@@ -22,8 +22,8 @@ const (
 
 	OverheadSource    = "overhead"
 	ReplicationSource = "replication"
-	// PrometheusSource holds the series of a scraped endpoint under their own names; see [SeriesName] and
-	// [EachFilledValue].
+	// PrometheusSource is the source of the series that are scraped from a node's Prometheus endpoint. The series keep
+	// their own names; see [SeriesName] and [EachFilledValue].
 	PrometheusSource = "prometheus"
 )
 
@@ -32,16 +32,16 @@ type Origin string
 
 // Origins of metrics.
 const (
-	FromHost   Origin = "host"   // the kernel, for the whole machine
-	FromNode   Origin = "node"   // the kernel, for one node
-	FromTarget Origin = "target" // the node's own program
-	FromProbe  Origin = "probe"  // a probe that brownout runs next to the nodes, as an operator would run ping
+	FromHost   Origin = "host"   // measured by the kernel, for the whole machine
+	FromNode   Origin = "node"   // measured by the kernel, for one node
+	FromTarget Origin = "target" // reported by the node's own program
+	FromProbe  Origin = "probe"  // measured by a probe that runs next to the nodes, as an operator would run ping
 	// FromTestbed marks brownout's internal metrics. They reveal what was injected, so a diagnosis must never see them;
 	// see [Sample.Observed].
 	FromTestbed Origin = "testbed"
 )
 
-// A MetricKind is counter or gauge.
+// A MetricKind states whether a metric is a counter or a gauge.
 type MetricKind string
 
 // Kinds of metrics.
@@ -58,7 +58,7 @@ const (
 	Nanoseconds Unit = "ns"
 	Bytes       Unit = "bytes"
 	Count       Unit = "count"
-	Share       Unit = "share" // 0 to 1
+	Share       Unit = "share" // a fraction from 0 to 1
 )
 
 // A Metric is a row of [Metrics] and describes one value in a [Sample].
@@ -75,7 +75,8 @@ type Metric struct {
 // the sample's only value.
 const ReadingsFailed = "failed"
 
-// Names of metrics that several sources have.
+// Names of metrics that several sources report. "Some" and "full" are the two kinds of Linux pressure stall information
+// (PSI). [Metrics] describes each metric.
 const (
 	CPUSome    = "cpu_some_ns"
 	CPUFull    = "cpu_full_ns"
@@ -160,7 +161,7 @@ const (
 	DeviceFsyncBucket = "fsyncs_{bucket}_ns" // a histogram bucket; see [FsyncBucket]
 )
 
-// Names of the metrics of the testbed's overhead, besides those of [OverheadParts].
+// Names of the metrics of the testbed's CPU overhead. [OverheadParts] defines further ones.
 const (
 	OverheadNodes   = "nodes_cpu_ns"
 	OverheadTestbed = "testbed_cpu_ns"
@@ -246,7 +247,7 @@ const (
 	KVStepDownstreamWait = "downstream_wait" // a value of the {step} placeholder
 )
 
-// Names of etcd's metrics, besides those that it shares with kvserver.
+// Names of the metrics that only etcd reports. etcd also reports some of kvserver's metrics.
 const (
 	EtcdCommits        = "db_commits"
 	EtcdCommitTime     = "db_commit_ns"
@@ -260,7 +261,7 @@ const (
 	EtcdMemory         = "resident_bytes"
 )
 
-// Names of the metrics of ZooKeeper and its JVM, besides those that it shares with kvserver.
+// Names of the metrics that only ZooKeeper and its JVM report. ZooKeeper also reports some of kvserver's metrics.
 const (
 	ZKRequests     = "requests"
 	ZKReceived     = "received_packets"
@@ -281,7 +282,7 @@ const (
 	ZKHeapAfter    = "gc_after_bytes"
 )
 
-// Names of the metrics of Redis and Valkey, besides those that they share with kvserver.
+// Names of the metrics that only Redis and Valkey report. They also report some of kvserver's metrics.
 const (
 	RedisMemory    = "used_memory_bytes"
 	RedisBlocked   = "clients_blocked"
@@ -308,7 +309,7 @@ const (
 	DiskOwnErrors = "{op}_own_errors"
 )
 
-// AllMetrics returns [Metrics] and the target-specific additions.
+// AllMetrics returns the definitions of all metrics: [Metrics], and the kernel, ZooKeeper and overhead metrics.
 func AllMetrics() []Metric {
 	return slices.Concat(Metrics, kernelMetrics(), ZooKeeperMetrics, overheadMetrics())
 }
@@ -338,6 +339,7 @@ func (m Metric) Names() []string {
 // A metricKey identifies a metric by its source and one of its names.
 type metricKey struct{ source, name string }
 
+// metricIndex returns the definitions of all metrics, keyed by source and expanded name.
 var metricIndex = sync.OnceValue(func() map[metricKey]Metric {
 	index := map[metricKey]Metric{}
 	for _, m := range AllMetrics() {
@@ -348,7 +350,7 @@ var metricIndex = sync.OnceValue(func() map[metricKey]Metric {
 	return index
 })
 
-// MetricNamed returns the definition of a value in a sample.
+// MetricNamed returns the definition of the metric with the given source and name, and whether there is such a metric.
 func MetricNamed(source, name string) (Metric, bool) {
 	index := metricIndex()
 	m, ok := index[metricKey{source, name}]
@@ -378,8 +380,8 @@ func maskNumbers(name string) string {
 	return b.String()
 }
 
-// Observed returns the sample without brownout's internal metrics, which leaves what an operator could have seen. The
-// result may have no values.
+// Observed returns a copy of the sample with only the metrics that an operator could have seen. It drops unknown
+// metrics and brownout's internal metrics. The result may have no values.
 func (s Sample) Observed() Sample {
 	s.Values = maps.Clone(s.Values)
 	maps.DeleteFunc(s.Values, func(name string, _ float64) bool {

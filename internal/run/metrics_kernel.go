@@ -3,7 +3,8 @@ package run
 // KernelSource is the source of the metrics that scheduler and system call tracepoints collect for a node's threads.
 const KernelSource = "kernel"
 
-// Names of the metrics of [KernelSource].
+// Names of the metrics of [KernelSource]. A "behind" metric is the part of the run-queue wait during which the named
+// kind of task occupied the CPU.
 const (
 	KernelRuns         = "runs"
 	KernelRunnable     = "runnable_ns"

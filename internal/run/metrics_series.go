@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// WarningNote is the Kind of a [Note] about missing telemetry, which the result repeats as a warning.
+// WarningNote is the [Event.Kind] of a [Note] event about missing telemetry. The run's result repeats such a note as a
+// warning.
 const WarningNote = "warning"
 
 // FsyncBucketName returns the name of the [DeviceFsyncBucket] for latencies from lo to hi, in ns.

@@ -1,9 +1,9 @@
 package run
 
-// A MetricPart is a placeholder in metric names.
+// A MetricPart is a placeholder in metric names, such as {side} in "{side}_conns".
 type MetricPart struct {
-	Name  string   // written in braces in a metric's name
-	Words []string // possible values; # stands for any number
+	Name  string   // the placeholder's name, which a metric's name contains in braces
+	Words []string // the values that can replace the placeholder; # stands for any number
 	Doc   string
 }
 

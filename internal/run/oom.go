@@ -1,7 +1,7 @@
 package run
 
-// NodeOOM records that the OOM killer killed a process of Node, unless a fault was meant to end the node. Text
-// describes the kill, and Data is an [OOMData].
+// NodeOOM records that the OOM killer killed a process of Node. It is not emitted if a fault was meant to kill the
+// node. Text describes the kill, and Data is an [OOMData].
 const NodeOOM EventType = "node.oom"
 
 // OOMData is the data of a [NodeOOM] event.

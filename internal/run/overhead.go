@@ -3,11 +3,11 @@ package run
 // OverheadReport is the event that a run emits when its load has ended. Its data is an [Overhead].
 const OverheadReport EventType = "overhead"
 
-// Overhead compares the testbed's CPU time with the nodes', from the start of the load to its end.
+// Overhead compares the CPU time of the testbed with the CPU time of the nodes, from the start of the load to its end.
 type Overhead struct {
 	For     int64         `json:"for_ns"`          // wall time of the measurement
 	Nodes   int64         `json:"nodes_cpu_ns"`    // CPU time of the nodes' cgroups, which do not include slowfs
-	Testbed int64         `json:"testbed_cpu_ns"`  // sum of Parts
+	Testbed int64         `json:"testbed_cpu_ns"`  // CPU time of the testbed, which is the sum of Parts
 	Ratio   float64       `json:"ratio,omitempty"` // Testbed ÷ Nodes; missing if the nodes' CPU time is unknown
 	Parts   OverheadParts `json:"parts"`
 	// Faults is the CPU time of the load processes that faults inject. It is not overhead.
@@ -29,13 +29,13 @@ type OverheadParts struct {
 
 // An OverheadPart is one field of [OverheadParts].
 type OverheadPart struct {
-	Metric string // JSON key, and name in the samples of [OverheadSource]
+	Metric string // the field's JSON key, which is also its name in samples of [OverheadSource]
 	Label  string
 	Doc    string
 	CPU    *int64
 }
 
-// All lists the fields of p.
+// All returns a description of each field of p, with a pointer to the field.
 func (p *OverheadParts) All() []OverheadPart {
 	return []OverheadPart{
 		{"load_generator_ns", "load generator", "the load generator with client programs, or the load tool", &p.Load},
@@ -78,6 +78,7 @@ func (o Overhead) Values() map[string]float64 {
 	return v
 }
 
+// overheadMetrics returns the definitions of the metrics of [OverheadSource].
 func overheadMetrics() []Metric {
 	all := []Metric{
 		{OverheadSource, OverheadNodes, Nanoseconds, Counter, FromTestbed, "CPU time of all nodes"},

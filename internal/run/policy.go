@@ -7,7 +7,7 @@ const PolicyDenied EventType = "policy.denied"
 // DenialData is the data of a [PolicyDenied] event.
 type DenialData struct {
 	Policy string `json:"policy"` // "AppArmor", "SELinux" or "permissions"
-	// Nodes is set if the denied process may belong to a node. Otherwise it is a load tool, a client program or a check
-	// command.
+	// Nodes is set if the denied process may belong to a node. Otherwise the process is a load tool, a client program
+	// or a check command.
 	Nodes bool `json:"nodes"`
 }

@@ -1,21 +1,21 @@
 package run
 
 // PoolData records the utilization of the load generator's pool of clients. A client is busy from an operation's first
-// attempt to the end of its last attempt, backoff included. Each slice has one value per interval of length Step, from
-// time 0.
+// attempt to the end of its last attempt, backoff included. Each slice has one value per interval of length
+// [PoolData.Step], starting at time 0.
 type PoolData struct {
-	Retries int64 `json:"retries"`        // retries sent
-	Denied  int64 `json:"retries_denied"` // retries that the retry budget denied
+	Retries int64 `json:"retries"`        // number of retries sent
+	Denied  int64 `json:"retries_denied"` // number of retries that the retry budget denied
 	Full    int64 `json:"full_ns"`        // total time in which every client was busy
 
 	Step     int64   `json:"step_ns"`
-	Busy     []int64 `json:"busy"`        // peak number of busy clients in each step
-	Queued   []int64 `json:"queued"`      // peak number of operations waiting for a client in each step
-	FullFor  []int64 `json:"full_for_ns"` // time in each step in which every client was busy
-	DeniedIn []int64 `json:"denied"`      // retries that the retry budget denied in each step
+	Busy     []int64 `json:"busy"`        // peak number of busy clients in each interval
+	Queued   []int64 `json:"queued"`      // peak number of operations waiting for a client in each interval
+	FullFor  []int64 `json:"full_for_ns"` // for each interval, the time in which every client was busy
+	DeniedIn []int64 `json:"denied"`      // for each interval, the retries that the retry budget denied
 }
 
-// FullShare returns the share of an interval in which every client was busy, or 0 if p is nil.
+// FullShare returns the fraction of the time from start to end in which every client was busy, or 0 if p is nil.
 func (p *PoolData) FullShare(start, end int64) float64 {
 	if p == nil || p.Step <= 0 || end <= start {
 		return 0

@@ -1,6 +1,7 @@
 package run
 
-// A Reason is a stable, machine-readable code for what decided a verdict. docs/start/troubleshooting.md lists them.
+// A Reason is a stable, machine-readable code for the finding that decided a run's verdict.
+// docs/start/troubleshooting.md lists the codes.
 type Reason string
 
 // Values of [Reason], grouped by verdict.
@@ -17,14 +18,14 @@ const (
 	NotRecovered Reason = "not_recovered" // the store did not recover after all faults were healed
 	NeverReady   Reason = "never_ready"   // the store did not start
 
-	MemoryExceeded Reason = "out_of_memory" // an OOM kill at a limit that the scenario declares
+	MemoryExceeded Reason = "out_of_memory" // a node was OOM-killed at the scenario's memory limit
 
 	WasInterrupted Reason = "interrupted"
-	ChangedByHand  Reason = "changed_by_hand" // the user healed a fault early or held a phase
+	ChangedByHand  Reason = "changed_by_hand" // the user healed a fault early or paused the timeline
 	TestbedBroken  Reason = "testbed_failed"  // a component of brownout failed
 	DiskFull       Reason = "host_disk_full"  // the file system of the run directory ran out of space
 	FileLimit      Reason = "host_file_limit" // a process reached the limit of open files that brownout inherited
-	HostPolicy     Reason = "host_policy"     // the host's security policy denied a process of the run an access
+	HostPolicy     Reason = "host_policy"     // the host's security policy denied access to a process of the run
 	NodeEnded      Reason = "node_ended"      // a node exited unexpectedly
 	// EndedEarly means that the run ended before its planned end.
 	EndedEarly Reason = "ended_early"
@@ -34,14 +35,14 @@ const (
 	HostUnknown Reason = "host_unknown" // host noise was not measured
 	// NodesStood means that nodes were stalled.
 	NodesStood      Reason = "nodes_stood_still"
-	LoadNotSent     Reason = "load_not_sent" // too few clients, or too slow a target, for the requested rate
+	LoadNotSent     Reason = "load_not_sent" // too few clients, or too slow a target, to send the requested rate
 	FaultNotFired   Reason = "fault_not_fired"
-	FaultNotSeen    Reason = "fault_not_seen" // the probe saw no effect
+	FaultNotSeen    Reason = "fault_not_seen" // the probe saw no effect of a fault
 	FaultUnmeasured Reason = "fault_not_measured"
 	FaultNotMet     Reason = "fault_not_met" // no operation overlapped the fault
 	// FaultNotHealed means that the removal of a fault was not verified.
 	FaultNotHealed  Reason = "fault_not_healed"
-	FixNotSeen      Reason = "fix_not_seen" // the fix had no effect, or was not measured
+	FixNotSeen      Reason = "fix_not_seen" // a fix had no effect, or its effect was not measured
 	ActionNotSeen   Reason = "action_not_seen"
 	ActionRejected  Reason = "action_rejected" // the store refused an operator action
 	Unsteady        Reason = "baseline_unsteady"
@@ -50,8 +51,8 @@ const (
 	TooLittle       Reason = "too_little_observed" // too little data for an expectation
 	SetupFailed     Reason = "setup_failed"        // an init or setup step of the scenario failed
 	LoginRefused    Reason = "login_refused"       // a login or a certificate was refused
-	ToolBroken      Reason = "load_tool_failed"    // the load tool never worked, or did not resume
-	RequestFailing  Reason = "request_failing"     // a request of an HTTP load never succeeded, or not at the end
+	ToolBroken      Reason = "load_tool_failed"    // the load tool never worked, or did not resume after a failure
+	RequestFailing  Reason = "request_failing"     // an HTTP request never succeeded, or still failed at the end
 	ClientBroken    Reason = "client_failed"       // the client program exited or broke its protocol
 	ReplyUnreadable Reason = "unreadable_reply"    // a built-in client cannot represent a reply of the store
 	CheckNotRun     Reason = "check_not_run"       // a check command could not start, or timed out

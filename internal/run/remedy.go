@@ -2,15 +2,17 @@ package run
 
 // A Remedy is the usual way for an operator to confirm and mitigate a root cause.
 type Remedy struct {
-	Action  string // the usual mitigation
-	Command string // the standard command that shows the culprit on a production host; capitals are placeholders
+	Action string // the usual mitigation
+	// Command is a standard shell command that shows the root cause on a production host. Words in capitals are
+	// placeholders.
+	Command string
 }
 
 // RemedyFor returns the remedy for one of [Culprits], and the zero value for any other string.
 func RemedyFor(culprit string) Remedy { return remedies[culprit] }
 
-// WithRemedy returns the suspect with the standard remedy for its culprit, unless it already has a more specific
-// remedy.
+// WithRemedy returns the suspect with the standard remedy for its root cause, unless the suspect already has a more
+// specific remedy.
 func (s Suspect) WithRemedy() Suspect {
 	if r := RemedyFor(s.Culprit); s.Remedy == "" {
 		s.Remedy = r.Action
@@ -19,6 +21,7 @@ func (s Suspect) WithRemedy() Suspect {
 	return s
 }
 
+// remedies maps each root cause in [Culprits] to its standard remedy.
 var remedies = map[string]Remedy{
 	CulpritNetwork: {
 		"repair or bypass the link, or move the leader closer to its quorum and clients",

@@ -8,8 +8,8 @@ const ResourceMeasured EventType = "resource.measured"
 // ResourceNotSeen is the [Reason] for a run in which a [Resource] was not verified.
 const ResourceNotSeen Reason = "resource_not_seen"
 
-// A Resource is a resource limit or a link delay that applies in the baseline too, with the result of its verification.
-// It comes from target.resources or network.delays.
+// A Resource is a resource limit or a link delay that is in place for the whole run, baseline included, together with
+// the result of its verification. It comes from the scenario's target.resources or network.delays.
 type Resource struct {
 	Name      string         `json:"name"`  // cpu, memory, files, disk.latency, disk.iops, disk.bandwidth, network.delay
 	Nodes     []string       `json:"nodes"` // node names; a link is written as "n1>n2"

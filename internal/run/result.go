@@ -17,15 +17,17 @@ type Result struct {
 	Seed     uint64   `json:"seed"`
 	Verdict  Verdict  `json:"verdict"`
 	ExitCode int      `json:"exit_code"`
-	Reason   Reason   `json:"reason,omitempty"` // machine-readable code for Why; "" in older results
+	Reason   Reason   `json:"reason,omitempty"` // machine-readable code for the explanation in Why; "" in older results
 	Why      string   `json:"why"`
 	Warnings []string `json:"warnings,omitempty"` // sentences shown directly under the verdict
-	// HiddenReason is the code of a failure that a more severe reason outranked. Warnings[0] describes that failure.
+	// HiddenReason is the code of a second failure, which is not the Reason only because a more severe failure
+	// occurred. Warnings[0] describes the second failure.
 	HiddenReason Reason `json:"hidden_reason,omitempty"`
-	FailedStep   string `json:"failed_step,omitempty"` // Kind of the [StepFailed] event, for [SetupFailed]
-	// for a violation, whether it breaks a documented guarantee
-	Guarantee    *Breach       `json:"guarantee,omitempty"`
-	FailedNodes  []FailedNode  `json:"failed_nodes,omitempty"` // the node that Why names comes first
+	FailedStep   string `json:"failed_step,omitempty"` // if Reason is [SetupFailed], the Kind of the [StepFailed] event
+	// Guarantee is set for a violation, and states whether the violation breaks a guarantee that the store documents.
+	Guarantee *Breach `json:"guarantee,omitempty"`
+	// FailedNodes lists the nodes that failed. The node that the explanation in Why names comes first.
+	FailedNodes  []FailedNode  `json:"failed_nodes,omitempty"`
 	Target       Target        `json:"target"`
 	Phases       []Phase       `json:"phases"`
 	Periods      []Period      `json:"periods,omitempty"` // latency during each entry of the timeline
@@ -41,7 +43,7 @@ type Result struct {
 	Checks        []Check       `json:"checks,omitempty"`
 	Replicas      Replicas      `json:"replicas"`
 	Progress      Progress      `json:"progress"`
-	Recovery      *Recovery     `json:"recovery,omitempty"` // nil unless the run had a trigger and a recovery phase
+	Recovery      *Recovery     `json:"recovery,omitempty"` // nil unless the run had a disturbance and a recovery phase
 	Diagnosis     Diagnosis     `json:"diagnosis"`
 	Load          Load          `json:"load"`
 	Host          Noise         `json:"host"`
@@ -61,15 +63,15 @@ type Stopped struct {
 	Why      string `json:"why"`
 	Op       int64  `json:"op"`             // id of the operation that revealed the violation
 	Returned int64  `json:"op_returned_ns"` // return time of that operation
-	Found    int64  `json:"found_after_ns"` // delay from that return to the detection
-	// delay from that return until the run stopped starting operations and faults
+	Found    int64  `json:"found_after_ns"` // delay from the operation's return to the detection
+	// StoppedIn is the delay from the return of that operation until the run stopped starting operations and faults.
 	StoppedIn int64 `json:"stopped_after_ns"`
 }
 
 // A ClientError groups similar errors of operations that failed or have an unknown outcome.
 type ClientError struct {
 	Outcome string `json:"outcome"`
-	Text    string `json:"text"` // the first message; others may differ in their numbers
+	Text    string `json:"text"` // the first error message; the others may differ in the numbers they contain
 	Count   int64  `json:"count"`
 }
 
@@ -78,8 +80,8 @@ type Target struct {
 	Kind  string `json:"kind"`
 	Nodes int    `json:"nodes"`
 
-	// Config holds the effective settings, defaults included; Downstream holds those of the cache behind the target, if
-	// any. Older runs have only the scenario's settings.
+	// Config holds the target's effective settings, defaults included. Downstream holds the settings of the cache
+	// behind the target, if there is one. Older runs recorded only the settings that the scenario sets.
 	Config     map[string]string `json:"config,omitempty"`
 	Downstream map[string]string `json:"downstream,omitempty"`
 
@@ -87,7 +89,7 @@ type Target struct {
 	Program string `json:"program,omitempty"`
 	Version string `json:"version,omitempty"`
 
-	Guarantees *Guarantees `json:"guarantees,omitempty"` // nil in runs that did not record them
+	Guarantees *Guarantees `json:"guarantees,omitempty"` // nil in older runs, which did not record the guarantees
 }
 
 // Phase holds the metrics of one interval of the run.
@@ -95,13 +97,13 @@ type Phase struct {
 	Name  string         `json:"name"`
 	Start int64          `json:"start_ns"`
 	End   int64          `json:"end_ns"`
-	Ops   map[string]Ops `json:"ops"` // by kind of operation, and "all"
+	Ops   map[string]Ops `json:"ops"` // metrics by kind of operation; the key "all" covers every kind
 	// Shards has the same metrics for each shard, if there are several.
 	Shards []Ops `json:"shards,omitempty"`
 }
 
-// A Period holds the metrics of all operations that were due during a fault, load entry or action. All repetitions of a
-// timeline entry share one period.
+// A Period holds the metrics of all operations that were scheduled during a fault, load change or operator action. All
+// repetitions of a timeline entry share one period.
 type Period struct {
 	ID   string `json:"id"`
 	Kind string `json:"kind"`
@@ -110,18 +112,21 @@ type Period struct {
 
 // Ops holds counts and latencies of the operations scheduled in an interval.
 type Ops struct {
-	OK       int64     `json:"ok"`
-	Fail     int64     `json:"fail"`
-	Unknown  int64     `json:"unknown"`
-	Rate     float64   `json:"rate_per_s"` // successful completions per second
-	Response Quantiles `json:"response"`   // latency from due time to return, failed and unknown operations included
-	Service  Quantiles `json:"service"`    // service time, from call to return
-	// Mean replaces the quantiles if a load tool printed only interval summaries.
+	OK      int64   `json:"ok"`
+	Fail    int64   `json:"fail"`
+	Unknown int64   `json:"unknown"`
+	Rate    float64 `json:"rate_per_s"` // successful completions per second
+	// Response is the latency from an operation's scheduled time to its return. It includes operations that failed or
+	// have an unknown outcome.
+	Response Quantiles `json:"response"`
+	Service  Quantiles `json:"service"` // service time, from call to return
+	// Mean is the mean latency. It replaces the quantiles if a load tool printed only interval summaries.
 	Mean int64 `json:"mean_ns,omitempty"`
 
-	// operations among OK whose reply came later than the timeout after their due time
+	// Late counts the operations in OK whose reply arrived after the timeout, measured from their scheduled time.
 	Late int64 `json:"late,omitempty"`
-	// operations that are errors only because they waited for one of brownout's clients
+	// Queued counts the operations that are errors only because they had to wait for a free client in the load
+	// generator.
 	Queued int64 `json:"queued,omitempty"`
 
 	// Resent counts the operations that were refused and repeated within their timeout. ResentSends is the total number
@@ -129,7 +134,8 @@ type Ops struct {
 	Resent      int64 `json:"resent,omitempty"`
 	ResentSends int64 `json:"resent_sends,omitempty"`
 
-	Aborts int64 `json:"aborts,omitempty"` // transactions rolled back after a conflict; neither OK nor errors
+	// Aborts counts the transactions that were rolled back after a conflict. They count neither as OK nor as errors.
+	Aborts int64 `json:"aborts,omitempty"`
 }
 
 // All returns the number of operations.
@@ -163,29 +169,32 @@ type Fault struct {
 	Start  int64  `json:"start_ns"`
 	End    int64  `json:"end_ns"`
 	Healed Healed `json:"healed"`
-	// time from healing until performance was back at baseline; -1 if it never was
+	// Recovery is the time from the fault's removal until performance was back at the baseline's level, or -1 if
+	// performance never recovered.
 	Recovery int64 `json:"recovery_ns"`
-	// the store did not recover after the fault; Recovery is then -1
-	NotBack   bool   `json:"not_back,omitempty"`
+	// NotBack is set if the store did not recover after the fault. Recovery is then -1.
+	NotBack bool `json:"not_back,omitempty"`
+	// RoleMoved describes how the fault's node lost the role by which it was selected, if that happened.
 	RoleMoved string `json:"role_moved,omitempty"`
-	Overlap   int    `json:"operations"` // operations in flight while the fault was active
-	// operations among Overlap that completed before the fault was healed
+	Overlap   int    `json:"operations"` // number of operations in flight while the fault was active
+	// Answered counts the operations in Overlap that completed before the fault was healed.
 	Answered int      `json:"answered"`
-	Trigger  *Trigger `json:"trigger,omitempty"` // set for a fault with `when`
+	Trigger  *Trigger `json:"trigger,omitempty"` // set if the fault has a `when` clause, and so waits for an event
 
 	// Restart is the longest time that a process restarted by the fault took from its start until it was ready.
 	Restart int64 `json:"restart_ns,omitempty"`
 
-	// the nodes as written in the scenario, such as "leader", "leader → followers" or "n1 | n2,n3"
+	// Selector is the fault's nodes as written in the scenario, such as "leader", "leader → followers" or "n1 | n2,n3".
 	Selector string `json:"selector,omitempty"`
-	// planned start, relative to the end of the baseline; nil if the fault has a trigger
+	// At is the planned start time, relative to the end of the baseline. It is nil if the fault has a trigger.
 	At *int64 `json:"at_ns,omitempty"`
 }
 
-// NeverInjected is [Fault.Why] for a fault that did not start, if no reason is known. Stored results contain it.
+// NeverInjected is the value of [Fault.Why] for a fault that did not start for an unknown reason. Stored results
+// contain this text.
 const NeverInjected = "it was never injected"
 
-// Explanation returns Why, or "" if Why states only that the fault did not start.
+// Explanation returns f.Why, or "" if that text states only that the fault did not start.
 func (f Fault) Explanation() string {
 	if f.Why == NeverInjected || f.Why == "it never fired" { // older results use the second wording
 		return ""
@@ -193,7 +202,7 @@ func (f Fault) Explanation() string {
 	return f.Why
 }
 
-// Expectation is the result of one expectation.
+// Expectation is the result of evaluating one line of the scenario's `expect` list.
 type Expectation struct {
 	Text     string   `json:"text"`
 	File     string   `json:"file"`
@@ -204,28 +213,31 @@ type Expectation struct {
 	Unit     string   `json:"unit,omitempty"`   // x, %, ns, per_s, count, bytes, bytes_per_s
 	Reason   Reason   `json:"reason,omitempty"` // set if the verdict is inconclusive
 	Why      string   `json:"why"`
-	// the last clause of Why: what other than the store may have caused the result
+	// Caveat is the last clause of Why, if that clause names a possible cause of the result other than the store.
 	Caveat string `json:"caveat,omitempty"`
 }
 
 // A Check is the result of one of a workload's correctness checks, or of a check command.
 type Check struct {
-	Name    string   `json:"name"`
-	Verdict Verdict  `json:"verdict"`          // pass, violation (fail for a command), inconclusive or not_checked
-	Reason  Reason   `json:"reason,omitempty"` // empty for a pass; otherwise check_failed or undecided by default
-	Why     string   `json:"why"`              // a phrase that can stand alone as the explanation of the run's verdict
-	Code    string   `json:"code,omitempty"`   // a more specific code than Reason, such as needs_monitoring
-	Brief   string   `json:"brief,omitempty"`  // for a command that did not pass, Why without the name and the output
-	Ops     []int64  `json:"ops,omitempty"`    // ids of the operations that show a violation
-	Output  []string `json:"output,omitempty"` // last lines of a command that did not pass
+	Name    string  `json:"name"`
+	Verdict Verdict `json:"verdict"`          // pass, violation (fail for a command), inconclusive or not_checked
+	Reason  Reason  `json:"reason,omitempty"` // empty for a pass; otherwise defaults to check_failed or undecided
+	Why     string  `json:"why"`              // a phrase that can stand alone as the explanation of the run's verdict
+	Code    string  `json:"code,omitempty"`   // a more specific code than Reason, such as needs_monitoring
+	// Brief is set for a command that did not pass. It is the text of Why without the check's name and output.
+	Brief  string   `json:"brief,omitempty"`
+	Ops    []int64  `json:"ops,omitempty"`    // ids of the operations that show a violation
+	Output []string `json:"output,omitempty"` // last lines of a command that did not pass
 
-	Violations []Conflict `json:"violations,omitempty"` // for a workload's check, the first conflict with each label
+	// Violations is set for a workload's check. It holds the first conflict that was found for each [Conflict.Label].
+	Violations []Conflict `json:"violations,omitempty"`
 	Evidence   Evidence   `json:"evidence,omitzero"`
 
 	Strongest string `json:"strongest_level,omitempty"` // the strongest isolation level that held, or "none"
 }
 
-// Evidence counts the observations in which a check could have seen a violation. Older results have none.
+// Evidence counts the observations that could have revealed a violation to a check. Results of older versions have no
+// evidence.
 type Evidence struct {
 	N    int    `json:"n"`
 	Unit string `json:"unit"` // what N counts, as a plural such as "reads"
@@ -241,32 +253,33 @@ func (e Evidence) Note() string {
 
 // Consistency is the result of the linearizability check.
 type Consistency struct {
-	File       string     `json:"file,omitempty"`    // path of a history checked on its own
-	Format     string     `json:"format,omitempty"`  // format of that file
+	File       string     `json:"file,omitempty"`    // path of the history file, if a file was checked outside a run
+	Format     string     `json:"format,omitempty"`  // format of the history file
 	Untimed    bool       `json:"untimed,omitempty"` // the file has no timestamps, so line numbers serve as times
 	Model      string     `json:"model"`
-	Verdict    string     `json:"verdict"` // ok, illegal, unknown, not_checked
-	Engine     string     `json:"engine"`  // porcupine, blocks
+	Verdict    string     `json:"verdict"` // "ok", "illegal", "unknown" or "not_checked"
+	Engine     string     `json:"engine"`  // the algorithm that decided: "porcupine" or "blocks"
 	Ops        int        `json:"ops"`
 	Keys       int        `json:"keys"`
 	CPU        int64      `json:"cpu_ns"`
 	Why        string     `json:"why,omitempty"` // reason for a verdict other than ok
 	Violations []Conflict `json:"violations"`
-	// results for weaker consistency levels; set only if not linearizable
-	Levels   []Level  `json:"levels,omitempty"`
-	Counts   Counts   `json:"counts"`
-	NilReads int      `json:"nil_reads,omitempty"` // reads of nil that were ignored, as the file's format requires
+	// Levels holds the results for weaker consistency levels. It is set only if the history is not linearizable.
+	Levels []Level `json:"levels,omitempty"`
+	Counts Counts  `json:"counts"`
+	// reads that returned nil and, as the file's format requires, were ignored
+	NilReads int      `json:"nil_reads,omitempty"`
 	OldReads int      `json:"old_reads,omitempty"` // reads of old revisions that were ignored
 	Evidence Evidence `json:"evidence,omitzero"`
-	// checks other than linearizability, for a history checked on its own
+	// Checks holds the results of checks other than linearizability, if a history file was checked outside a run.
 	Checks []Check `json:"checks,omitempty"`
 
 	// Conflicts is the number of conflicts found. Violations holds only the clearest conflict of some of the keys.
 	Conflicts   int `json:"conflicts,omitempty"`
-	IllegalKeys int `json:"illegal_keys,omitempty"` // keys that are not linearizable
+	IllegalKeys int `json:"illegal_keys,omitempty"` // number of keys whose history is not linearizable
 }
 
-// Counts show how much evidence a history holds.
+// Counts holds the numbers of operations in a history by outcome. They show how much evidence the history provides.
 type Counts struct {
 	Reads         int     `json:"reads"`  // completed reads
 	Writes        int     `json:"writes"` // acknowledged writes
@@ -276,14 +289,15 @@ type Counts struct {
 	UnknownShare  float64 `json:"unknown_share"` // fraction of operations with an unknown outcome, 0..1
 }
 
-// Level reports which consistency levels below linearizability the reads of one mode satisfied. All numbers are lower
-// bounds.
+// Level reports, for the reads of one read mode, how stale they were and which session guarantees they satisfied. All
+// numbers are lower bounds.
 type Level struct {
-	Mode              string    `json:"mode"`
-	Reads             int       `json:"reads"`
-	Stale             int       `json:"stale"`
-	StaleMax          int64     `json:"stale_max_ns"`
-	StaleP99          int64     `json:"stale_p99_ns"`
+	Mode     string `json:"mode"`
+	Reads    int    `json:"reads"`
+	Stale    int    `json:"stale"`
+	StaleMax int64  `json:"stale_max_ns"`
+	StaleP99 int64  `json:"stale_p99_ns"`
+	// VersionsMax is the largest number of writes that a single read missed.
 	VersionsMax       int       `json:"versions_max"`
 	ReadYourWrites    Guarantee `json:"read_your_writes"`
 	MonotonicReads    Guarantee `json:"monotonic_reads"`
@@ -293,33 +307,35 @@ type Level struct {
 
 // Guarantee reports whether a session guarantee held.
 type Guarantee struct {
-	Verdict string `json:"verdict"` // ok, no, or unknown if never exercised
+	Verdict string `json:"verdict"` // "ok", "no", or "unknown" if no operation tested the guarantee
 	Checked int    `json:"checked"`
 	Broken  int    `json:"broken"`
-	First   int64  `json:"first_op,omitempty"` // id of the first operation that violated it
+	First   int64  `json:"first_op,omitempty"` // id of the first operation that violated the guarantee
 }
 
 // A Conflict explains one consistency violation on one key.
 type Conflict struct {
 	Key   string  `json:"key"`
-	Label string  `json:"label"` // stale read, lost update, ...
+	Label string  `json:"label"` // the kind of violation, such as "stale read" or "lost update"
 	Ops   []int64 `json:"ops"`
 	Text  string  `json:"text"`
-	Brief string  `json:"brief,omitempty"` // Text with short names for the operations; "" if Text names no operation
+	// Brief is Text with short names for the operations. It is "" if Text names no operation.
+	Brief string `json:"brief,omitempty"`
 
 	Overtaken *Overtaken `json:"overtaken,omitempty"` // set if an operation missed an acknowledged write
 
 	At      int64    `json:"at_ns"`             // earliest time at which the conflict was detectable
-	Untimed bool     `json:"untimed,omitempty"` // times are line numbers: the file has no timestamps
-	Arrows  []string `json:"arrows,omitempty"`  // the steps of the contradiction, with raw times
-	Context []string `json:"context,omitempty"` // active faults and leaders at that time
-	Again   string   `json:"again,omitempty"`   // the command that repeats the run
-	// the operations in Ops and the writes that they read, as in history.jsonl
+	Untimed bool     `json:"untimed,omitempty"` // the history file has no timestamps, so line numbers serve as times
+	Arrows  []string `json:"arrows,omitempty"`  // the ordering constraints that contradict each other, with raw times
+	// the faults that were active, and the leaders, at the time of the conflict
+	Context []string `json:"context,omitempty"`
+	Again   string   `json:"again,omitempty"` // the command that repeats the run
+	// Core holds the operations in Ops and the writes whose values they read, in the format of history.jsonl.
 	Core  []json.RawMessage `json:"core,omitempty"`
-	Steps []ConflictStep    `json:"steps,omitempty"` // replaces Core for a workload's check
+	Steps []ConflictStep    `json:"steps,omitempty"` // set instead of Core if a workload's own check found the conflict
 
 	Anomaly string `json:"anomaly,omitempty"` // formal name of an isolation anomaly, such as G2-item
-	// one dependency for each of Steps, if those form a cycle of transactions
+	// Cycle holds one dependency for each element of Steps, if the steps form a cycle of transactions.
 	Cycle []Dependency `json:"cycle,omitempty"`
 }
 
@@ -330,11 +346,12 @@ type Overtaken struct {
 	Write int64 `json:"write"`
 }
 
-// A Dependency is a transaction in a cycle, with the reason why it precedes the next one.
+// A Dependency is a transaction in a dependency cycle, with the reason why it must precede the next transaction in the
+// cycle.
 type Dependency struct {
 	Name  string   `json:"name"`  // the transaction's name in explanations, such as "T17"
 	Steps []string `json:"steps"` // the transaction's reads and appends
-	Kind  string   `json:"kind"`  // ww, wr, rw or realtime
+	Kind  string   `json:"kind"`  // the kind of dependency: "ww", "wr", "rw" or "realtime"
 	Key   string   `json:"key,omitempty"`
 }
 
@@ -345,21 +362,23 @@ type ConflictStep struct {
 	Text string `json:"text"`
 }
 
-// Durability compares acknowledged writes with the final reads.
+// Durability is the result of the check that compares acknowledged writes with the values that were read back.
 type Durability struct {
-	Verdict      string      `json:"verdict"` // ok, lost, unknown, not_checked
-	Acknowledged int         `json:"acknowledged"`
-	Kept         int         `json:"kept,omitempty"` // acknowledged writes that an audit read or a final read returned
-	Lost         []LostWrite `json:"lost"`
-	// number of lost writes beyond the 50 000 that Lost lists at most
+	Verdict      string `json:"verdict"` // "ok", "lost", "unknown" or "not_checked"
+	Acknowledged int    `json:"acknowledged"`
+	// Kept counts the acknowledged writes that were read back, either before the key was overwritten or after the load.
+	Kept int         `json:"kept,omitempty"`
+	Lost []LostWrite `json:"lost"`
+	// Unlisted is the number of lost writes that Lost omits, because Lost lists at most 50 000.
 	Unlisted int `json:"unlisted,omitempty"`
-	// the load's writes in Lost, grouped by node, the largest group first
+	// Losses groups the workload's writes in Lost by the node that acknowledged them, the largest group first.
 	Losses   []Loss   `json:"losses,omitempty"`
 	Evidence Evidence `json:"evidence,omitzero"`
 	Why      string   `json:"why,omitempty"`
-	// for the verdict ok: the start of Why, with the number of writes read back
+	// Brief is set if the verdict is ok. It is the first part of Why, which gives the number of writes that were read
+	// back.
 	Brief string `json:"brief,omitempty"`
-	// for the verdict ok: a kind of loss that the reads could not have shown
+	// Caveat can be set if the verdict is ok. It describes a kind of data loss that the reads could not have revealed.
 	Caveat string `json:"caveat,omitempty"`
 }
 
@@ -371,17 +390,18 @@ type Loss struct {
 	Last   int64  `json:"last_ns"`
 }
 
-// LostWrite is an acknowledged write that the final read cannot explain.
+// LostWrite is an acknowledged write whose effect is missing from the value that was read back.
 type LostWrite struct {
-	Op    int64  `json:"op"`
-	Key   string `json:"key"`
-	Text  string `json:"text"`
-	Brief string `json:"brief,omitempty"` // short form of Text, as in [Conflict]; set only for the first lost write
+	Op   int64  `json:"op"`
+	Key  string `json:"key"`
+	Text string `json:"text"`
+	// Brief is a short form of Text, like [Conflict.Brief]. It is set only for the first lost write.
+	Brief string `json:"brief,omitempty"`
 }
 
 // Replicas compares the nodes' states after the run.
 type Replicas struct {
-	Verdict string    `json:"verdict"` // ok, diverged, unknown, not_checked
+	Verdict string    `json:"verdict"` // "ok", "diverged", "unknown" or "not_checked"
 	Why     string    `json:"why,omitempty"`
 	States  []Replica `json:"states"`
 }
@@ -400,29 +420,33 @@ type Progress struct {
 	// unknown or not_checked.
 	Verdict string `json:"verdict"`
 	Why     string `json:"why,omitempty"`
-	Reason  Reason `json:"reason,omitempty"` // for the verdict unknown: what may explain the lack of acknowledgements
-	Start   int64  `json:"start_ns"`         // start of the longest period in which writes were sent and none acknowledged
-	End     int64  `json:"end_ns"`
-	Tried   int    `json:"tried"`           // writes sent in that period
-	Shard   int    `json:"shard,omitempty"` // shard of those writes
+	// if the verdict is unknown, a possible cause of the missing acknowledgements
+	Reason Reason `json:"reason,omitempty"`
+	// Start and End delimit the longest period in which writes were sent and none was acknowledged.
+	Start int64 `json:"start_ns"`
+	End   int64 `json:"end_ns"`
+	Tried int   `json:"tried"`           // number of writes sent from Start to End
+	Shard int   `json:"shard,omitempty"` // the shard to which these writes were sent
 }
 
 // Diagnosis is the root-cause analysis of slowdowns. It uses only what an operator could have seen, not the plan or the
 // faults.
 type Diagnosis struct {
-	Answer   Answer     `json:"answer,omitempty"` // outcome for the whole run; "" if no diagnosis was made
-	Text     string     `json:"text,omitempty"`   // one-sentence summary
-	Suspects []Suspect  `json:"suspects"`         // ordered by the time of their slowdown, then the strongest first
+	Answer Answer `json:"answer,omitempty"` // outcome for the whole run; "" if no diagnosis was made
+	Text   string `json:"text,omitempty"`   // one-sentence summary
+	// Suspects holds the candidate root causes, ordered by the time of their slowdown, and then the strongest first.
+	Suspects []Suspect  `json:"suspects"`
 	Slow     []SlowTime `json:"slow,omitempty"`
 	BlackBox bool       `json:"blackbox,omitempty"` // the diagnosis did not use the target's own metrics and traces
 	Missing  []string   `json:"missing,omitempty"`  // data sources that were unavailable
 
 	Bottleneck *Bottleneck `json:"bottleneck,omitempty"` // nil in older results, and if nothing was observed
-	// Accounts holds the latency breakdown of the bottleneck's window, followed by that of its baseline if it has one.
+	// Accounts holds the latency breakdown of the bottleneck's time window, followed by the breakdown of the baseline
+	// if there is one.
 	Accounts []Account `json:"accounts,omitempty"`
 
 	Method    Method     `json:"method,omitempty"`     // how Bottleneck and Accounts were computed; "" in older results
-	MethodWhy string     `json:"method_why,omitempty"` // why Method is not [ByRequests]
+	MethodWhy string     `json:"method_why,omitempty"` // the reason why Method is not [ByRequests]
 	Graph     *CallGraph `json:"call_graph,omitempty"` // nil unless requests were traced
 }
 
@@ -438,13 +462,13 @@ const (
 	Unclear Answer = "unclear" // clients were slowed down, and nothing that was observed explains it
 )
 
-// A SlowTime is a period in which clients, or only a node, were slowed down.
+// A SlowTime is a period in which the clients, or a node without client impact, were slowed down.
 type SlowTime struct {
 	Start    int64      `json:"start_ns"`
 	End      int64      `json:"end_ns"`
 	Answer   Answer     `json:"answer"`
 	Text     string     `json:"text"` // one-sentence summary
-	Felt     []Felt     `json:"felt"` // client impact
+	Felt     []Felt     `json:"felt"` // the impact of the slowdown on the clients
 	Suspects []Suspect  `json:"suspects"`
 	RuledOut []RuledOut `json:"ruled_out,omitempty"`
 	Method   Method     `json:"method,omitempty"`
@@ -455,34 +479,34 @@ type Felt struct {
 	What   string  `json:"what"` // the metric, for example "p50(put)" or "throughput"
 	Before float64 `json:"before"`
 	Now    float64 `json:"now"`
-	Unit   string  `json:"unit"` // ns, per_s
+	Unit   string  `json:"unit"` // "ns" or "per_s"
 }
 
 // Suspect is one candidate root cause.
 type Suspect struct {
-	Culprit    string  `json:"culprit"` // one of [Culprits]
+	Culprit    string  `json:"culprit"` // the root cause: one of [Culprits]
 	Node       string  `json:"node"`
 	Role       string  `json:"role"`
-	Peer       string  `json:"peer,omitempty"`   // the other end, if one link is the cause
+	Peer       string  `json:"peer,omitempty"`   // the other end of the link, if the cause is a single link
 	Shared     bool    `json:"shared,omitempty"` // the cause affects all nodes; see [Bottleneck]
-	Confidence float64 `json:"confidence"`       // 0..1
+	Confidence float64 `json:"confidence"`       // confidence in this cause, from 0 to 1
 	Onset      int64   `json:"onset_ns"`
 	End        int64   `json:"end_ns,omitempty"`
-	// fraction of the slowdown that this cause explains, 0..1; nil if unknown
+	// Share is the fraction of the slowdown, 0..1, that this cause explains. It is nil if unknown.
 	Share    *float64 `json:"share,omitempty"`
-	Evidence []string `json:"evidence"` // each signal as a sentence
+	Evidence []string `json:"evidence"` // one sentence for each element of Signals
 	Signals  []Signal `json:"signals,omitempty"`
 	Remedy   string   `json:"remedy,omitempty"`  // the usual mitigation; see [RemedyFor]
 	Command  string   `json:"command,omitempty"` // a command that shows the same cause on a production host
 }
 
-// A Signal is a metric that supports a suspect.
+// A Signal is a metric whose change is evidence for a [Suspect].
 type Signal struct {
 	Name   string  `json:"signal"`
 	Node   string  `json:"node"`
 	Before float64 `json:"baseline"`
 	Now    float64 `json:"now"`
-	Unit   string  `json:"unit"` // ns, share, per_s, bytes, count
+	Unit   string  `json:"unit"` // "ns", "share", "per_s", "bytes" or "count"
 	Why    string  `json:"why"`  // why the signal points to the suspect
 }
 
@@ -498,15 +522,18 @@ type Load struct {
 	MaxPerS     float64   `json:"max_per_s,omitempty"` // calibrated maximum throughput
 	Lateness    Quantiles `json:"lateness"`            // the generator's own delay, excluding waits for a free client
 	Dropped     int64     `json:"dropped"`             // scheduled operations that were never sent
-	Verdict     string    `json:"verdict"`             // ok, waited (all clients were busy), starved, not_checked
-	Why         string    `json:"why,omitempty"`
-	Waited      []Waited  `json:"waited,omitempty"`
-	MoreClients bool      `json:"more_clients,omitempty"` // for [LoadNotSent]: the host has CPU time for more clients
-	Tool        *Tool     `json:"tool,omitempty"`         // set for workload.command
-	HTTP        bool      `json:"http,omitempty"`         // set for workload.kind: http
-	Output      []string  `json:"output,omitempty"`       // last lines of a load tool that failed
+	// "ok", "waited" (all clients were busy), "starved" or "not_checked"
+	Verdict string   `json:"verdict"`
+	Why     string   `json:"why,omitempty"`
+	Waited  []Waited `json:"waited,omitempty"`
+	// MoreClients is set if the reason is [LoadNotSent] and the host has enough CPU time for more clients.
+	MoreClients bool `json:"more_clients,omitempty"`
+	// set if the load came from the external tool in workload.command
+	Tool   *Tool    `json:"tool,omitempty"`
+	HTTP   bool     `json:"http,omitempty"`   // set if the scenario's workload.kind is http
+	Output []string `json:"output,omitempty"` // last lines of a load tool that failed
 
-	Retries       int64 `json:"retries,omitempty"`        // retries sent
+	Retries       int64 `json:"retries,omitempty"`        // number of retries sent
 	RetriesDenied int64 `json:"retries_denied,omitempty"` // retries that the retry budget denied
 }
 
@@ -519,25 +546,30 @@ type Waited struct {
 	NeverSent int64   `json:"never_sent,omitempty"` // scheduled operations that were never sent
 }
 
-// Noise is interference from the host during the run.
+// Noise describes the interference from other activity on the host during the run.
 type Noise struct {
-	Noise       string  `json:"noise"` // quiet, noisy, unknown
+	Noise       string  `json:"noise"` // "quiet", "noisy" or "unknown"
 	CPUPressure float64 `json:"cpu_pressure"`
 	ForeignCPU  float64 `json:"foreign_cpu"` // fraction of all CPU time used by other processes, 0..1
 	// StolenCPU is steal time as a fraction of the demanded CPU time, 0..1, in periods where no fault can cause steal.
-	StolenCPU   float64 `json:"stolen_cpu"`
-	FsyncP50    int64   `json:"fsync_p50_ns"`
-	FsyncMax    int64   `json:"fsync_max_ns"` // slowest fsync in phases where no fault can cause it
-	DiskStalled float64 `json:"disk_stalled"` // fraction of the time of those phases in which an fsync stalled, 0..1
+	StolenCPU float64 `json:"stolen_cpu"`
+	FsyncP50  int64   `json:"fsync_p50_ns"`
+	// latency of the slowest fsync, in the phases where no fault can slow the disk
+	FsyncMax int64 `json:"fsync_max_ns"`
+	// DiskStalled is the fraction of the time, 0..1, in which an fsync was stalled. It covers the same phases as
+	// FsyncMax.
+	DiskStalled float64 `json:"disk_stalled"`
 	Why         string  `json:"why,omitempty"`
 
 	TestbedCPU float64     `json:"testbed_cpu,omitempty"` // brownout's own share of the CPU time in the worst phase
 	Cause      *NoiseCause `json:"cause,omitempty"`       // set if the host was noisy
-	// fraction of the time in which an outer CPU quota throttled brownout
+	// Throttled is the fraction of the time in which a CPU quota on brownout's own cgroup, or on an ancestor, throttled
+	// brownout.
 	Throttled float64 `json:"throttled,omitempty"`
 }
 
-// Downstream sums the write-through metrics of all nodes, each since its process started.
+// Downstream sums, over all nodes, the metrics of the writes that the nodes passed on to the downstream cache. Each
+// node counts from the start of its process.
 type Downstream struct {
 	Writes   int64 `json:"writes"`       // completed writes
 	Failed   int64 `json:"failed"`       // writes that failed or have an unknown outcome
@@ -548,7 +580,8 @@ type Downstream struct {
 	WaitMax  int64 `json:"wait_max_ns"`
 }
 
-// Wire reports the scheduling delay of the link emulator.
+// Wire holds the statistics of the userspace link emulator. Lateness is how long after its due time a packet was
+// delivered.
 type Wire struct {
 	LatenessP50 int64  `json:"lateness_p50_ns"`
 	LatenessP99 int64  `json:"lateness_p99_ns"`

@@ -17,10 +17,10 @@ const (
 
 // StackKind returns the category of a stack in a [StackSample]; onCPU is true if the thread was on a CPU.
 //
-// The innermost function that matches a known pattern decides: an encoder that writes to a socket is network, and an
-// encoder that assists the GC is gc. Generic names, such as a condition wait, count only if nothing else matches. An
-// unexplained futex wait counts as a lock, since a stripped binary shows no other sign of a lock. A thread that holds a
-// request is never idle.
+// The innermost function that matches a known pattern decides the category. For example, an encoder that writes to a
+// socket is [StackNetwork], and an encoder that assists the GC is [StackGC]. Generic names, such as a condition wait,
+// count only if nothing else matches. An unexplained futex wait counts as a lock, since a stripped binary shows no
+// other sign of a lock. A thread that is serving a request is never idle.
 func StackKind(frames string, onCPU bool) string {
 	tiers := offCPUTiers
 	if onCPU {
@@ -92,8 +92,8 @@ var (
 	}}
 )
 
-// Functions of garbage collectors. Those of Go have a common prefix. Those of the JVM are matched by class or, if its
-// library has no symbols, by the name of their thread.
+// Patterns for the functions of garbage collectors. Go's GC functions have a common prefix. The JVM's GC functions are
+// matched by class or, if the JVM's library has no symbols, by the name of their thread.
 var (
 	gcFrames = []string{
 		";runtime.gc", ";runtime.GC", ";runtime.scanobject", ";runtime.scanObject", ";runtime.scanblock",
@@ -129,7 +129,7 @@ var codecFrames = []string{
 	"::serialize", "::deserialize", "SerializeTo", "ParseFrom", ";PyMarshal",
 }
 
-// codecWords matches typical names of encoding and decoding functions, for programs that use no known library.
+// genericCodecFrames matches typical names of encoding and decoding functions, for programs that use no known library.
 var codecWords = []string{
 	"json", "Json", "JSON", "xml", "Xml", "XML", "serializ", "marshal", "pickle", "_encode", ";encode", "::encode",
 	"_decode", ";decode", "::decode",
@@ -151,7 +151,7 @@ var lockFrames = []string{
 // onCPUTiers and offCPUTiers hold the patterns for on-CPU and off-CPU stacks in order of priority. [StackKind] uses the
 // first tier that has a match.
 var onCPUTiers = [][]stackPatterns{
-	{kernelFsyncPatterns, kernelMemoryPatterns}, // these outrank the file system functions that they call
+	{kernelFsyncPatterns, kernelMemoryPatterns}, // these take priority over the file system functions that they call
 	{
 		kernelNetworkPatterns, kernelFilePatterns,
 		{StackGC, gcFrames},
@@ -169,7 +169,7 @@ var onCPUTiers = [][]stackPatterns{
 var offCPUTiers = [][]stackPatterns{
 	{
 		kernelFsyncPatterns, kernelMemoryPatterns,
-		// this function sleeps in the same calls as an idle thread
+		// A thread that stops the world sleeps in the same calls as an idle thread, so it must be matched first.
 		{StackGC, []string{";runtime.stopTheWorldWithSema;"}},
 		// This marker comes from the kernel's record of the wait itself, whereas the frames before it are only a guess.
 		{StackIdle, []string{";[condition];"}},

@@ -6,7 +6,8 @@ const StepDone EventType = "step.done"
 // StepFailed records that an init or setup step failed on Node. It also sets Kind, Text and Tail.
 const StepFailed EventType = "step.failed"
 
-// ProbeStep is the Kind of a [StepFailed] event for nodes that replied, but not as their probe expects.
+// ProbeStep is the Kind of a [StepFailed] event if the nodes replied to their probe, but not with the reply that the
+// probe expects.
 const ProbeStep = "probe"
 
 // NonReplica records that Node is part of the scenario but is not a replica of the store. It also sets Group.

@@ -14,10 +14,11 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// StoreDir is the default directory for runs, relative to the working directory.
+// StoreDir is the default run store, relative to the working directory. A run store is a directory that holds one
+// subdirectory or link for each run.
 const StoreDir = "runs"
 
-// latestLink is the symbolic link to the newest run of a store.
+// latestLink is the name of the symbolic link that points to the newest run in a run store.
 const latestLink = "latest"
 
 // NewID returns a run id: a sortable timestamp, the scenario, and a short suffix that distinguishes runs started in the
@@ -36,8 +37,8 @@ func MarkLatest(store, id string) error {
 	return os.Rename(tmp, filepath.Join(store, latestLink))
 }
 
-// Register adds a run whose directory is elsewhere to the store, as a symbolic link named by its id. It also removes
-// dangling links. A run inside the store needs no link.
+// Register adds a run whose directory is outside the run store to the store, as a symbolic link named by the run's id.
+// It also removes dangling links. It does nothing for a run that is inside the store.
 func Register(store, dir, id string) error {
 	store, err := filepath.Abs(store)
 	if err != nil {
@@ -53,7 +54,7 @@ func Register(store, dir, id string) error {
 		return err
 	}
 	removeDanglingLinks(store)
-	to, err := filepath.Rel(store, dir) // a relative link survives a move of the directory that holds both
+	to, err := filepath.Rel(store, dir) // a relative link survives if the common parent directory is moved
 	if err != nil {
 		to = dir
 	}
@@ -88,8 +89,8 @@ func resolveRunDir(store, id string) string {
 	return filepath.Join(store, to)
 }
 
-// Number returns the sequence number of the run in dir among its scenario's runs in the same parent directory: 1, or
-// one more than the highest.
+// Number returns the sequence number for the run in dir. The number is one more than the highest number among the other
+// runs of the same scenario in dir's parent directory, or 1 if there are no such runs.
 func Number(dir, scenario string) int {
 	parent := filepath.Dir(dir)
 	n := 0
@@ -105,7 +106,8 @@ func Number(dir, scenario string) int {
 	return n + 1
 }
 
-// List returns the ids of a store's runs, registered ones included, oldest first. A missing store has no runs.
+// List returns the ids of the runs in a run store, oldest first, including the runs added with [Register]. A store that
+// does not exist has no runs.
 func List(store string) ([]string, error) {
 	entries, err := os.ReadDir(store)
 	if errors.Is(err, fs.ErrNotExist) {

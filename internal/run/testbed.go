@@ -1,10 +1,10 @@
 package run
 
-// This file defines the structs that events carry in [Event.Data]. The code that records a run writes them and the code
-// that judges it reads them, so that a number cannot be dropped or mistaken for 0; see [Unpack]. Their JSON names are
-// those of events.jsonl. Fields that may be missing are marked with omitempty or omitzero.
+// This file defines the structs that events carry in [Event.Data]. The code that records a run and the code that judges
+// it use the same structs, so a missing number is an error and is never read as 0; see [Unpack]. The JSON names are
+// those in events.jsonl. Optional fields are tagged omitempty or omitzero.
 
-// A Still is a time interval, usually that of a stall, in ns of run time.
+// A Still is a time interval, in ns on the run's clock. It usually describes a stall.
 type Still struct {
 	Start int64 `json:"start_ns"`
 	End   int64 `json:"end_ns"`
@@ -12,16 +12,17 @@ type Still struct {
 
 // LoadStartData is the data of a [LoadStarted] event.
 type LoadStartData struct {
-	RatePerS float64 `json:"rate_per_s"` // offered rate; 0 in a closed loop
+	RatePerS float64 `json:"rate_per_s"` // offered rate; 0 for a closed-loop load
 	MaxPerS  float64 `json:"max_per_s"`  // calibrated maximum rate; 0 if not calibrated
 	Clients  int     `json:"clients"`
 	Zero     int64   `json:"zero_monotonic_ns,omitempty"` // the host's monotonic clock at the run's time zero
-	ZeroTime string  `json:"zero_time,omitempty"`         // wall-clock time at that instant, in RFC 3339
+	ZeroTime string  `json:"zero_time,omitempty"`         // wall-clock time at the run's time zero, in RFC 3339
 	// ValueSize is the padded size of written values, in bytes; 0 in older runs.
 	ValueSize int `json:"value_bytes,omitempty"`
-	// Compression is the compression ratio of the padding; 0 in older runs.
+	// Compression is the compression ratio of the padding in written values; 0 in older runs.
 	Compression float64 `json:"value_compression,omitempty"`
-	// Audits is set if the load reads a key before it overwrites it after a crash or a failover.
+	// Audits is set if, after a crash or a failover, the load reads each key before overwriting it, in order to detect
+	// lost writes.
 	Audits bool `json:"audits,omitempty"`
 	// StaleReads is set if stale reads do not count as violations. The final reads then wait until their results
 	// converge.
@@ -41,7 +42,8 @@ type ViolatedData struct {
 	Found    int64 `json:"found_ns"`
 }
 
-// CacheData is the data of a [CacheReport] event: sums over all nodes, each since its process started.
+// CacheData is the data of a [CacheReport] event. It holds the metrics of the writes to the downstream cache, summed
+// over all nodes, each since its process started. See [Downstream] for the meaning of the fields.
 type CacheData struct {
 	Writes   float64 `json:"writes"`
 	Failed   float64 `json:"failed"`
@@ -58,7 +60,7 @@ type LeaderData struct {
 	// Shard is the index of the shard, and is set only if there are several. The numbering continues across replica
 	// sets.
 	Shard *int   `json:"shard,omitempty"`
-	Set   string `json:"set,omitempty"` // "east" or "shard 1 of east", if there are several replica sets
+	Set   string `json:"set,omitempty"` // the replica set, if there are several: "east" or "shard 1 of east"
 }
 
 // ExitData is the data of a [NodeExited] event.
@@ -66,8 +68,8 @@ type ExitData struct {
 	Expected bool   `json:"expected"` // a fault or the testbed ended the process
 	Code     int    `json:"code"`
 	Signal   string `json:"signal,omitempty"`
-	// Restarted is set if the process exited by itself and its restart policy starts it again. Such an exit is expected
-	// while the cluster starts, and under a fault on the node.
+	// Restarted is set if the process exited by itself and its restart policy starts it again. Such an exit counts as
+	// expected while the cluster is starting, and while a fault is active on the node.
 	Restarted bool `json:"restarted,omitempty"`
 
 	Cause       string `json:"cause,omitempty"`     // such as "exit code 1" or "killed by SIGKILL"
@@ -87,7 +89,8 @@ func (d ExitData) Crashed() bool {
 
 // ChangeData is the data of a [FaultChanged] event.
 type ChangeData struct {
-	// fraction of the requested intensity, 0..1; nil if the fault only moved
+	// Severity is the new intensity as a fraction, 0..1, of the requested intensity. It is nil if the fault only moved
+	// to other nodes.
 	Severity *float64 `json:"severity,omitempty"`
 }
 
@@ -105,7 +108,7 @@ type FixData struct {
 
 // MeasureData is the data of a [FaultMeasured] event.
 type MeasureData struct {
-	Final *bool `json:"final,omitempty"` // false for a preliminary measurement, which the final one follows
+	Final *bool `json:"final,omitempty"` // false for a preliminary measurement that a final one will follow
 }
 
 // ReplicaData is the data of a [ReplicaState] event; it is empty if the state is
@@ -133,10 +136,10 @@ type LoadData struct {
 	MaxInFlight int64 `json:"max_in_flight"` // peak number of operations that were sent and unanswered
 	MaxQueued   int64 `json:"max_queued"`    // peak number of operations waiting for a free client
 	SpoolBytes  int64 `json:"spool_bytes"`
-	// Still lists the generator's own stalls, in order; nil if not recorded.
+	// Still lists the stalls of the load generator itself, in time order. It is nil if stalls were not recorded.
 	Still []Still `json:"still,omitzero"`
-	// StillLeast is the minimum length of a stall that Still records. It is 0 in older runs, which recorded only long
-	// stalls, and lateness only for the whole run.
+	// StillLeast is the minimum length of a stall that [LoadData.Still] records. It is 0 in older runs, which recorded
+	// only long stalls, and recorded the scheduling delay only for the whole run.
 	StillLeast int64 `json:"still_least_ns,omitempty"`
 	// Pool is the utilization of the clients over time; nil if not recorded.
 	Pool *PoolData `json:"pool,omitempty"`
@@ -153,7 +156,8 @@ type Lateness struct {
 	N    int64 `json:"lateness_n"`
 }
 
-// HostData is the data of a [HostNoise] event: host noise in one phase. A nil field was not measured.
+// HostData is the data of a [HostNoise] event: the interference from other activity on the host during one phase. A nil
+// field was not measured. See [Noise] for the meaning of the fields.
 type HostData struct {
 	CPUPressure *float64 `json:"cpu_pressure,omitempty"`
 	ForeignCPU  *float64 `json:"foreign_cpu,omitempty"`
@@ -174,27 +178,31 @@ type HostPart struct {
 	ForeignCPU float64 `json:"foreign_cpu"`
 	StolenCPU  float64 `json:"stolen_cpu"`
 	Use        *CPUUse `json:"cpu_use,omitempty"` // nil in older runs
-	// Confined is like Use, but covers only the CPU time that the testbed is restricted to: its own CPUs, or an outer
-	// quota that throttled it. It is nil if the testbed could use all CPUs, and in older runs.
+	// Confined is like [HostPart.Use], but covers only the CPU time to which the testbed is restricted, either by its
+	// CPU affinity or by a CPU quota that throttled it. It is nil if the testbed could use all CPUs, and in older runs.
 	Confined *CPUUse `json:"confined_cpu_use,omitempty"`
 
-	Throttled float64 `json:"throttled,omitempty"` // share of the interval in which an outer CPU quota stalled brownout
-	Quota     string  `json:"quota,omitempty"`     // description of that quota
+	// Throttled is the fraction of the interval in which a CPU quota on brownout's own cgroup, or on an ancestor,
+	// stalled brownout.
+	Throttled float64 `json:"throttled,omitempty"`
+	Quota     string  `json:"quota,omitempty"` // description of the quota that throttled brownout
 }
 
-// WireData is the data of a [WireReport] event.
+// WireData is the data of a [WireReport] event: the statistics of the userspace link emulator.
 type WireData struct {
-	LatenessP50 int64  `json:"lateness_p50_ns"`
-	LatenessP99 int64  `json:"lateness_p99_ns"`
-	LatenessMax int64  `json:"lateness_max_ns"`
-	Frames      int64  `json:"frames"`
-	Overruns    uint64 `json:"overruns"`
-	Lost        uint64 `json:"lost"`                 // packets dropped because the emulator was overloaded
-	Scheduling  string `json:"scheduling,omitempty"` // the emulator's scheduling policy: fifo, nice or other
-	FIFO        bool   `json:"fifo,omitempty"`       // older runs have this in place of Scheduling
-	CPU         int64  `json:"cpu_ns"`
-	Links       any    `json:"links,omitempty"` // counters by link, with keys such as "n1>n2"
-	// Still lists the stalls in which packets were due and not delivered. StillLeast is the minimum length of a
+	LatenessP50 int64 `json:"lateness_p50_ns"`
+	LatenessP99 int64 `json:"lateness_p99_ns"`
+	LatenessMax int64 `json:"lateness_max_ns"`
+	Frames      int64 `json:"frames"`
+	// Overruns counts the frames that the link emulator was too slow to read.
+	Overruns   uint64 `json:"overruns"`
+	Lost       uint64 `json:"lost"`                 // packets dropped because the emulator was overloaded
+	Scheduling string `json:"scheduling,omitempty"` // the emulator's scheduling policy: fifo, nice or other
+	// whether the policy was fifo; older runs have this instead of Scheduling
+	FIFO  bool  `json:"fifo,omitempty"`
+	CPU   int64 `json:"cpu_ns"`
+	Links any   `json:"links,omitempty"` // counters by link, with keys such as "n1>n2"
+	// Still lists the stalls in which packets were due and were not delivered. StillLeast is the minimum length of a
 	// recorded stall; it is 0 in older runs, which recorded no stalls.
 	Still      []Still `json:"still,omitempty"`
 	StillLeast int64   `json:"still_least_ns,omitempty"`
@@ -221,7 +229,7 @@ const (
 
 // FinalReadsData is the data of a [FinalReads] event.
 type FinalReadsData struct {
-	Keys   int64 `json:"keys"`   // written keys to read back
-	Unread int64 `json:"unread"` // keys that could not be read in time
+	Keys   int64 `json:"keys"`   // number of written keys to read back
+	Unread int64 `json:"unread"` // number of keys that could not be read in time
 	Took   int64 `json:"took_ns"`
 }

@@ -21,7 +21,7 @@ func TestPackAndUnpackRoundTripEventData(t *testing.T) {
 		t.Error("a share that was not measured is there")
 	}
 	load := Pack(LoadData{Lateness: Lateness{P99: 7}, Still: []Still{{3, 4}}})
-	// keys that stored runs depend on
+	// Stored runs contain these keys, so the keys must not change.
 	for _, key := range []string{"offered", "lateness_p99_ns", "still", "max_in_flight", "spool_bytes"} {
 		if _, ok := load[key]; !ok {
 			t.Errorf("load.ended has no %s", key)

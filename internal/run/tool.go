@@ -1,6 +1,7 @@
 package run
 
-// LoadLogFile holds the output of the load tool, or of the load generator and its client programs.
+// LoadLogFile is the name of the file that holds the output of the load tool, or of the load generator and its client
+// programs.
 const LoadLogFile = "load.log"
 
 // Event types of load tools and check commands.
@@ -25,9 +26,9 @@ type Source string
 
 // Values of [Source].
 const (
-	FromLink      Source = "link"      // requests and replies on the clients' link
-	FromRequests  Source = "output"    // one line of output for each request
-	FromIntervals Source = "intervals" // one line of output for each interval; percentiles are unknown
+	FromLink      Source = "link"      // requests and replies captured on the clients' network link
+	FromRequests  Source = "output"    // the tool's output, which has one line for each request
+	FromIntervals Source = "intervals" // the tool's output, one line per interval; percentiles are unknown
 )
 
 // String describes the source in a phrase.
@@ -41,7 +42,7 @@ func (s Source) String() string {
 	return "requests and replies on the clients' link (one request is one TCP round trip)"
 }
 
-// Tool describes the run of a load tool.
+// Tool describes the run of an external load tool, which the scenario names in workload.command.
 type Tool struct {
 	Command  string `json:"command"` // command line of the first start, with placeholders replaced
 	Source   Source `json:"source"`
@@ -52,18 +53,18 @@ type Tool struct {
 	Dropped  int64  `json:"dropped_packets,omitempty"`
 	// Multiplexed is set if the link carried HTTP/2, whose replies cannot be matched to requests.
 	Multiplexed bool `json:"multiplexed,omitempty"`
-	// LinkLatency is set if the history holds the link's round trips, in the background phase, in addition to the
-	// summaries. Percentiles then come from the round trips. LinkMean is set if the mean latency does too, because the
-	// summaries had none.
+	// LinkLatency is set if the history holds, in addition to the tool's summaries, the round trips that were captured
+	// on the clients' link. They are recorded in the background phase, and the percentiles come from them. LinkMean is
+	// set if the mean latency also comes from the round trips, because the summaries had no mean.
 	LinkLatency bool `json:"link_latency,omitempty"`
 	LinkMean    bool `json:"link_mean,omitempty"`
 }
 
 // CheckData is the data of a [CheckRan] event.
 type CheckData struct {
-	Index  int    `json:"index"` // index in the plan's checks
+	Index  int    `json:"index"` // index of the command among the plan's checks
 	Code   int    `json:"code"`
-	Error  string `json:"error,omitempty"`  // why the command has no exit code of its own
+	Error  string `json:"error,omitempty"`  // the reason why the command produced no exit code
 	Output string `json:"output,omitempty"` // the last lines of the command's output
 	Took   int64  `json:"took_ns"`
 }

@@ -2,7 +2,7 @@ package run
 
 import "io/fs"
 
-// Events of a fault's trigger.
+// Event types for faults that have a trigger, which is a `when` clause.
 const (
 	// TriggerFired records that the event that a fault waits for was seen at T. It sets Fault, Kind, Node and Text, and
 	// Data is a [Trigger].
@@ -14,36 +14,37 @@ const (
 
 // A Trigger is the outcome of a fault's `when` clause, which delays the fault until an event occurs.
 type Trigger struct {
-	When    string   `json:"when"`              // the requested event
-	Armed   int64    `json:"armed_ns"`          // time when the wait for the event began
-	At      int64    `json:"at_ns,omitempty"`   // time of the event; 0 if the trigger never fired
-	Node    string   `json:"node,omitempty"`    // node on which the event occurred
-	Event   string   `json:"event,omitempty"`   // the call with its real file or function name, or the log line
+	When  string `json:"when"`            // the event that the scenario asked to wait for
+	Armed int64  `json:"armed_ns"`        // time when the wait for the event began
+	At    int64  `json:"at_ns,omitempty"` // time of the event; 0 if the trigger never fired
+	Node  string `json:"node,omitempty"`  // node on which the event occurred
+	// the observed event: a call with its file or function name, or a log line
+	Event   string   `json:"event,omitempty"`
 	Why     string   `json:"why,omitempty"`     // why the trigger never fired
 	Similar []string `json:"similar,omitempty"` // similar events that did occur, if the trigger never fired
 }
 
-// FileOpsFile holds a JSON array of [FileOp]: the kinds of file operation that a run saw, if it watched file
-// operations.
+// FileOpsFile is the name of the file that holds a JSON array of [FileOp]. It lists the kinds of file operation that
+// the nodes performed, if the run watched file operations.
 const FileOpsFile = "fileops.json"
 
-// A FileOp counts one kind of file operation from one start of a node to the next. Op, File and Previous are valid
-// values of a trigger.
+// A FileOp counts the calls of one kind of file operation between one start of a node and the next. Its operation, file
+// and preceding operation can be used as they are in a fault's `when` clause.
 type FileOp struct {
 	Node     string `json:"node"`
-	Start    int    `json:"start"` // 1 for the node's first start
+	Start    int    `json:"start"` // which start of the node the calls belong to; 1 for the first start
 	Op       string `json:"op"`
 	File     string `json:"file"`         // path in the data directory, as a glob with * for generated parts
-	To       string `json:"to,omitempty"` // the new name of a rename, in the same form
+	To       string `json:"to,omitempty"` // for a rename, the new path, in the same form as File
 	Previous string `json:"previous"`     // the preceding operation on the same file, or "none"
-	Example  string `json:"example"`      // the real path in the first call
+	Example  string `json:"example"`      // the actual path in the first call
 	Count    int64  `json:"count"`
 	First    int64  `json:"first_ns"` // time of the first call; negative before the load starts
 	Last     int64  `json:"last_ns"`
 
 	Again []int64 `json:"again_ns,omitempty"` // times of up to 16 later calls, at least 500 ms apart
-	// Durable holds the version number of the disk's durable state before and after the first call; 0 if unknown.
-	// Within one start of a node, power losses at the same version leave the same files.
+	// Durable holds the version numbers of the disk's durable state before and after the first call; 0 if unknown.
+	// Between two starts of a node, power losses at the same version leave the same files on the disk.
 	Durable [2]uint64 `json:"durable,omitzero"`
 }
 

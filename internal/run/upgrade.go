@@ -10,10 +10,11 @@ import (
 	"sync"
 )
 
-// This file fills the fields that older runs lack, from the sentences that those runs stored. It is the only code that
-// parses brownout's own messages. The wording here is that of the stored runs, so it never changes.
+// This file fills in the fields that runs recorded by older versions lack, by parsing the messages that those runs
+// stored. It is the only code that parses brownout's own messages. The strings here match the stored runs, so they must
+// never change.
 
-// upgradeEvent fills the fields of an event that was read from a file.
+// upgradeEvent fills in the fields that an event of an older run lacks.
 func upgradeEvent(e *Event) {
 	switch e.Type {
 	case NodeExited:
@@ -35,7 +36,7 @@ func upgradeEvent(e *Event) {
 	}
 }
 
-// upgradeTail moves a quoted log or output from the text to the tail.
+// upgradeTail moves a quoted log or command output from the event's Text to its Tail.
 func upgradeTail(e *Event) {
 	for _, clause := range []string{"; the end of its output:\n", "; the end of its log:\n"} {
 		if summary, tail, ok := strings.Cut(e.Text, clause); ok && e.Tail == nil {
@@ -74,14 +75,15 @@ func upgradeFailure(e *Event) {
 // nodeAndIndexPattern matches a node name and the log index that may follow it.
 var nodeAndIndexPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\b(n\d+) (\d*)`) })
 
-// upgradeUnsettled sets Node to the node that was furthest behind, and Text to its state.
+// upgradeUnsettled rewrites an older event about nodes that did not catch up after the run. It sets Node to the node
+// that was furthest behind, and Text to that node's state.
 func upgradeUnsettled(e *Event) {
 	text := strings.TrimPrefix(FirstLine(e.Text), "the nodes did not settle after the run: ")
 	matches := nodeAndIndexPattern().FindAllStringSubmatch(text, -1)
 	if len(matches) == 0 {
 		return
 	}
-	// pick the first node without an index, or else the lowest index
+	// Pick the first node that has no log index, or else the node with the lowest index.
 	e.Node = slices.MinFunc(matches, func(a, b []string) int {
 		x, _ := strconv.Atoi(a[2])
 		y, _ := strconv.Atoi(b[2])
@@ -99,7 +101,8 @@ var remedyPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:[;:]|, so) ((?:use|set|write|raise|lower|select|add) [^;]+)`)
 })
 
-// extractRemedy returns the remedy in the message with which a provider refused a fault, or "".
+// extractRemedy returns the advice contained in why, the message with which an injection mechanism refused a fault. It
+// returns "" if the message has no advice.
 func extractRemedy(why string) string {
 	if m := remedyPattern().FindStringSubmatch(why); m != nil {
 		return m[1]

@@ -77,7 +77,7 @@ type sourceLayout struct {
 type seriesField struct {
 	name, key string // key is the name as written in the file: `"name":`
 	sink      Sink
-	next      *seriesField // the field that followed this one last time; it is tried first
+	next      *seriesField // the field that followed this field in the previous line; tried first
 	value     float64
 }
 

@@ -1,20 +1,21 @@
 package run
 
-// WhatIfFile holds the ranking that `brownout whatif` produces.
+// WhatIfFile is the name of the file that holds the ranking that `brownout whatif` produces.
 const WhatIfFile = "whatif.json"
 
-// SliceStarted records the start of a time slice of `brownout whatif`. T is when the slice's change took effect, and
-// Nodes lists where faults were suspended. Text is the error if the change failed. Data is a [SliceData].
+// SliceStarted records the start of a time slice of `brownout whatif`, which suspends or adds a slowdown in each slice
+// to measure its effect. T is when the slice's change took effect, and Nodes lists the nodes whose faults were
+// suspended. Text is the error if the change failed. Data is a [SliceData].
 const SliceStarted EventType = "whatif.slice"
 
 // SliceData is the data of a [SliceStarted] event.
 type SliceData struct {
-	// index in the plan; an index equal to the number of slices marks the end of the last slice
+	// Index is the slice's index in the plan. An index equal to the number of slices marks the end of the last slice.
 	Index int   `json:"index"`
-	Began int64 `json:"began_ns"` // start of the change, and end of the previous slice
-	// ids of the suspended faults, and names of the lifted resource limits
+	Began int64 `json:"began_ns"` // time when the change began, which is the end of the previous slice
+	// Relieved holds the ids of the faults, and the names of the resource limits, that are suspended during the slice.
 	Relieved []string `json:"relieved,omitempty"`
-	// requested delay of what Relieved lists, averaged over the nodes or links
+	// Removed is the requested delay of the suspended faults and limits, averaged over their nodes or links.
 	Removed int64 `json:"removed_ns,omitempty"`
 	Added   int64 `json:"added_ns,omitempty"` // requested delay that the slice adds to a disk or a link
 }
