@@ -23,8 +23,8 @@ const OnlyLate = "only_restart_late"
 
 // Keys in [Fault.Measured] for the [Cause], and for the minimum fault duration that the probe needs.
 const (
-	causeKey    = "cause"
-	needsForKey = "needs_for_ns"
+	causeKey            = "cause"
+	requiredDurationKey = "needs_for_ns"
 )
 
 // Mark adds the cause to a fault's measured values, which may be nil, and returns the resulting map.
@@ -42,7 +42,7 @@ func (c Cause) Mark(values map[string]any) map[string]any {
 func MarkTooShort(values map[string]any, needs time.Duration) map[string]any {
 	needs = max((needs + time.Second - 1).Truncate(time.Second), Fault{Measured: values}.NeedsFor())
 	values = TooShort.Mark(values)
-	values[needsForKey] = int64(needs)
+	values[requiredDurationKey] = int64(needs)
 	return values
 }
 
@@ -55,7 +55,7 @@ func CauseOf(values map[string]any) Cause {
 // NeedsFor returns how long a fault with the cause [TooShort] would have to last for its probe to get enough samples.
 // It returns 0 if no such duration is recorded.
 func (f Fault) NeedsFor() time.Duration {
-	switch v := f.Measured[needsForKey].(type) {
+	switch v := f.Measured[requiredDurationKey].(type) {
 	case int64:
 		return time.Duration(v)
 	case float64: // the type of a number that was decoded from JSON

@@ -22,7 +22,7 @@ type confinedFS string
 
 // withRoot opens dir as an [os.Root], calls use with the root and name, and closes the root. Because the directory is
 // opened for each call, an FS needs no Close method.
-func inRoot[T any](dir confinedFS, name string, use func(*os.Root, string) (T, error)) (v T, err error) {
+func withRoot[T any](dir confinedFS, name string, use func(*os.Root, string) (T, error)) (v T, err error) {
 	if !fs.ValidPath(name) || dir == "" {
 		return v, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
 	}
@@ -47,7 +47,7 @@ var (
 )
 
 func (dir confinedFS) Open(name string) (fs.File, error) {
-	return inRoot(dir, name, func(root *os.Root, name string) (fs.File, error) {
+	return withRoot(dir, name, func(root *os.Root, name string) (fs.File, error) {
 		if _, err := statFileOrDir(root, name); err != nil { // even opening a device can have an effect
 			return nil, err
 		}
@@ -59,14 +59,16 @@ func (dir confinedFS) Open(name string) (fs.File, error) {
 	})
 }
 
-func (dir confinedFS) Stat(name string) (fs.FileInfo, error) { return inRoot(dir, name, statFileOrDir) }
+func (dir confinedFS) Stat(name string) (fs.FileInfo, error) {
+	return withRoot(dir, name, statFileOrDir)
+}
 
 func (dir confinedFS) Lstat(name string) (fs.FileInfo, error) {
-	return inRoot(dir, name, (*os.Root).Lstat)
+	return withRoot(dir, name, (*os.Root).Lstat)
 }
 
 func (dir confinedFS) ReadLink(name string) (string, error) {
-	return inRoot(dir, name, (*os.Root).Readlink)
+	return withRoot(dir, name, (*os.Root).Readlink)
 }
 
 // statFileOrDir is [os.Root.Stat], but returns an error for anything other than a regular file or a directory.

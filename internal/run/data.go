@@ -58,9 +58,9 @@ func Unpack[T any](e Event) (T, error) {
 	return v, nil
 }
 
-// checkData returns an error if an event's data does not decode as [Unpack] requires, or if the event has data although
+// validateEventData returns an error if an event's data does not decode as [Unpack] requires, or if the event has data although
 // its type has none.
-func checkData(e Event) error {
+func validateEventData(e Event) error {
 	t, ok := eventDataTypes[e.Type]
 	switch {
 	case ok:

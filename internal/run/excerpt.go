@@ -47,16 +47,16 @@ func (e *OutputError) Unwrap() error { return e.Err }
 func (e *OutputError) Excerpt() Excerpt { return e.Quoted }
 
 // collectExcerpts returns the non-empty excerpts in an error's tree, the outermost first.
-func excerptsOf(err error) (all []Excerpt) {
+func collectExcerpts(err error) (all []Excerpt) {
 	if q, ok := err.(quotingError); ok && q.Excerpt().Tail != "" {
 		all = append(all, q.Excerpt())
 	}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, inner := range joined.Unwrap() {
-			all = append(all, excerptsOf(inner)...)
+			all = append(all, collectExcerpts(inner)...)
 		}
 	} else if inner := errors.Unwrap(err); inner != nil {
-		all = append(all, excerptsOf(inner)...)
+		all = append(all, collectExcerpts(inner)...)
 	}
 	return all
 }
@@ -64,7 +64,7 @@ func excerptsOf(err error) (all []Excerpt) {
 // Summary returns the message of an error without the logs and output that it quotes.
 func Summary(err error) string {
 	message := err.Error()
-	for _, e := range excerptsOf(err) {
+	for _, e := range collectExcerpts(err) {
 		message = strings.Replace(message, e.String(), "", 1)
 	}
 	return message
@@ -72,7 +72,7 @@ func Summary(err error) string {
 
 // TailOf returns the lines of the first excerpt that err quotes from source, or from any source if source is "".
 func TailOf(err error, source string) []string {
-	for _, e := range excerptsOf(err) {
+	for _, e := range collectExcerpts(err) {
 		if source == "" || e.Source == source {
 			return Lines(e.Tail)
 		}

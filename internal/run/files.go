@@ -136,7 +136,7 @@ func ReadEvents(fsys fs.FS) ([]Event, error) {
 		if !slices.Contains(eventTypes, e.Type) {
 			return nil, fmt.Errorf("%s:%d: unknown event type %q", EventsFile, len(events)+1, e.Type)
 		}
-		if err := checkData(e); err != nil {
+		if err := validateEventData(e); err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", EventsFile, len(events)+1, err)
 		}
 		upgradeEvent(&e)

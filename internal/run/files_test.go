@@ -12,9 +12,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func fsWithFile(name, text string) fs.FS { return fstest.MapFS{name: {Data: []byte(text)}} }
+func newFSWithFile(name, text string) fs.FS { return fstest.MapFS{name: {Data: []byte(text)}} }
 
-func TestReadEvents(t *testing.T) {
+func TestReadEventsReportsMalformedLinesWithLineNumber(t *testing.T) {
 	good := `{"t_ns":-5,"type":"node.started","node":"n1"}` + "\n" +
 		`{"t_ns":7,"type":"fault.measured","fault":"f1","measured":{"p50_ns":20100000},"bit":"yes"}` + "\n"
 	for _, tt := range []struct{ name, in, want string }{
@@ -32,7 +32,7 @@ func TestReadEvents(t *testing.T) {
 		{"a line that is too long", `{"t_ns":8,"type":"note","text":"` + strings.Repeat("x", maxLineBytes) + `"}`, "events.jsonl:1: bufio.Scanner: token too long"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			events, err := ReadEvents(fsWithFile(EventsFile, tt.in))
+			events, err := ReadEvents(newFSWithFile(EventsFile, tt.in))
 			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || err.Error() != tt.want)) {
 				t.Fatalf("ReadEvents = %v, want %q", err, tt.want)
 			}
@@ -47,7 +47,7 @@ func TestReadEvents(t *testing.T) {
 	}
 }
 
-func TestReadJSONErrorsNameFileAndLine(t *testing.T) {
+func TestReadJSONErrorIncludesFileNameAndLineNumber(t *testing.T) {
 	type doc struct{ A, B int }
 	for _, tt := range []struct{ name, in, want string }{
 		{"good", "{\"A\":1,\n\"B\":2}\n", ""},
@@ -60,7 +60,7 @@ func TestReadJSONErrorsNameFileAndLine(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var d doc
-			err := ReadJSON(fsWithFile("d.json", tt.in), "d.json", &d)
+			err := ReadJSON(newFSWithFile("d.json", tt.in), "d.json", &d)
 			if (tt.want == "" && err != nil) ||
 				(tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("ReadJSON = %v, want %q", err, tt.want)
@@ -69,11 +69,11 @@ func TestReadJSONErrorsNameFileAndLine(t *testing.T) {
 	}
 }
 
-func TestSamplesYieldsValidLinesBeforeATruncatedOne(t *testing.T) {
+func TestSamplesYieldsValidLinesBeforeTruncatedLine(t *testing.T) {
 	in := `{"t_ns":1,"node":"n1","source":"io","values":{"a":1}}` + "\n" +
 		`{"t_ns":2,"node":"n1","source":"io","values":{"a":2}}` + "\n{"
 	n := 0
-	for s, err := range Samples(fsWithFile(TelemetryFile, in)) {
+	for s, err := range Samples(newFSWithFile(TelemetryFile, in)) {
 		if n++; n == 2 && (err != nil || s.Values["a"] != 2) {
 			t.Errorf("second sample = %+v, %v", s, err)
 		}
@@ -107,7 +107,7 @@ func TestResultAndManifestRoundTrip(t *testing.T) {
 	if got, err := ReadManifest(os.DirFS(dir)); err != nil || cmp.Diff(m, got) != "" {
 		t.Errorf("ReadManifest = %v\n%s", err, cmp.Diff(m, got))
 	}
-	if _, err := ReadResult(fsWithFile(ResultFile, `{"schema":"brownout.result/2"}`)); err == nil ||
+	if _, err := ReadResult(newFSWithFile(ResultFile, `{"schema":"brownout.result/2"}`)); err == nil ||
 		!strings.Contains(err.Error(), `schema "brownout.result/2", this program reads`) {
 		t.Errorf("ReadResult of another version = %v", err)
 	}

@@ -26,7 +26,7 @@ func TestMetricDefinitionsAreCompleteAndUnique(t *testing.T) {
 	}
 }
 
-func TestObservedDropsInternalAndUnknownMetrics(t *testing.T) {
+func TestObservedSampleOmitsInternalAndUnknownMetrics(t *testing.T) {
 	for _, tt := range []struct {
 		source string
 		names  string

@@ -22,9 +22,9 @@ const (
 // count only if nothing else matches. An unexplained futex wait counts as a lock, since a stripped binary shows no
 // other sign of a lock. A thread that is serving a request is never idle.
 func StackKind(frames string, onCPU bool) string {
-	tiers := offCPUTiers
+	tiers := offCPUPatternTiers
 	if onCPU {
-		tiers = onCPUTiers
+		tiers = onCPUPatternTiers
 	}
 	// Stacks with too little time to be listed separately are merged as "[other];[kind]".
 	if _, kind, ok := strings.Cut(frames, "[other];["); ok {
@@ -34,12 +34,12 @@ func StackKind(frames string, onCPU bool) string {
 	for _, tier := range tiers {
 		kind := ""
 		innermost := -1
-		for _, h := range tier {
-			for _, name := range h.names {
+		for _, patterns := range tier {
+			for _, name := range patterns.names {
 				// Contains is much faster than LastIndex, and most names do not match
 				if strings.Contains(frames, name) {
 					if at := strings.LastIndex(frames, name); at > innermost {
-						kind = h.kind
+						kind = patterns.kind
 						innermost = at
 					}
 				}
@@ -130,7 +130,7 @@ var codecFrames = []string{
 }
 
 // genericCodecFrames matches typical names of encoding and decoding functions, for programs that use no known library.
-var codecWords = []string{
+var genericCodecFrames = []string{
 	"json", "Json", "JSON", "xml", "Xml", "XML", "serializ", "marshal", "pickle", "_encode", ";encode", "::encode",
 	"_decode", ";decode", "::decode",
 }
@@ -148,9 +148,9 @@ var lockFrames = []string{
 	"Monitor::lock", "Mutex::lock",
 }
 
-// onCPUTiers and offCPUTiers hold the patterns for on-CPU and off-CPU stacks in order of priority. [StackKind] uses the
+// onCPUPatternTiers and offCPUPatternTiers hold the patterns for on-CPU and off-CPU stacks in order of priority. [StackKind] uses the
 // first tier that has a match.
-var onCPUTiers = [][]stackPatterns{
+var onCPUPatternTiers = [][]stackPatterns{
 	{kernelFsyncPatterns, kernelMemoryPatterns}, // these take priority over the file system functions that they call
 	{
 		kernelNetworkPatterns, kernelFilePatterns,
@@ -159,14 +159,14 @@ var onCPUTiers = [][]stackPatterns{
 		{StackLock, lockFrames},
 	},
 	{
-		{StackSerialization, codecWords},
+		{StackSerialization, genericCodecFrames},
 		{StackNetwork, []string{";net.(*", ";internal/poll.(*FD).Write", ";internal/poll.(*FD).Read", ";crypto/tls.", "SocketChannelImpl", "SocketDispatcher"}},
 		{StackIdle, []string{";runtime.findRunnable", ";runtime.schedule;", ";runtime.mcall;runtime.park_m", ";runtime.sysmon", ";do_epoll_wait", ";ep_poll", ";schedule;", ";do_futex"}},
 	},
 	{pageFaultPatterns},
 }
 
-var offCPUTiers = [][]stackPatterns{
+var offCPUPatternTiers = [][]stackPatterns{
 	{
 		kernelFsyncPatterns, kernelMemoryPatterns,
 		// A thread that stops the world sleeps in the same calls as an idle thread, so it must be matched first.

@@ -2,7 +2,7 @@ package run
 
 import "testing"
 
-func TestStackKind(t *testing.T) {
+func TestStackKindCategorizesStacksByFunctionNames(t *testing.T) {
 	const futex = ";entry_SYSCALL_64_after_hwframe;do_syscall_64;__x64_sys_futex;do_futex;futex_wait;__futex_wait;futex_do_wait;schedule"
 	for _, tt := range []struct {
 		on     bool

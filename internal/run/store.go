@@ -118,7 +118,7 @@ func List(store string) ([]string, error) {
 	}
 	var ids []string
 	for _, e := range entries {
-		if e.Name() != latestLink && !strings.HasPrefix(e.Name(), ".") && isRun(filepath.Join(store, e.Name())) {
+		if e.Name() != latestLink && !strings.HasPrefix(e.Name(), ".") && isRunDir(filepath.Join(store, e.Name())) {
 			ids = append(ids, e.Name())
 		}
 	}
@@ -126,7 +126,7 @@ func List(store string) ([]string, error) {
 	return ids, nil
 }
 
-func isRun(dir string) bool { return Is(FS(dir)) }
+func isRunDir(dir string) bool { return Is(FS(dir)) }
 
 // Is reports whether fsys is a run directory, judging by file names.
 func Is(fsys fs.FS) bool {
@@ -153,7 +153,7 @@ func Find(store, ref string) (string, error) {
 		return "", fmt.Errorf("list runs: %w", err)
 	}
 	if ref == latestLink || strings.HasPrefix(ref, latestLink+"~") {
-		return nthLatest(store, ids, ref)
+		return findNthLatestRun(store, ids, ref)
 	}
 	var matches []string
 	for _, id := range ids {
@@ -164,7 +164,7 @@ func Find(store, ref string) (string, error) {
 			matches = append(matches, id)
 		}
 	}
-	if isRun(ref) { // prefer a run directory: a name such as "a" may also begin an id's random suffix
+	if isRunDir(ref) { // prefer a run directory: a name such as "a" may also begin an id's random suffix
 		return ref, nil
 	}
 	switch len(matches) {
@@ -180,9 +180,9 @@ func Find(store, ref string) (string, error) {
 	return "", fmt.Errorf("run %q: %d runs match: %s", ref, len(matches), strings.Join(matches, ", "))
 }
 
-// nthLatest returns the directory of the run that ref names, which is "latest" or "latest~N". ids must be ordered
+// findNthLatestRun returns the directory of the run that ref names, which is "latest" or "latest~N". ids must be ordered
 // oldest first.
-func nthLatest(store string, ids []string, ref string) (string, error) {
+func findNthLatestRun(store string, ids []string, ref string) (string, error) {
 	back := 0
 	if n, ok := strings.CutPrefix(ref, latestLink+"~"); ok {
 		var err error
@@ -202,7 +202,7 @@ func checkRunPath(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("run %q: %w", path, errors.Unwrap(err))
 	}
-	if st.IsDir() && !isRun(path) {
+	if st.IsDir() && !isRunDir(path) {
 		return "", fmt.Errorf("run %q: not a run directory: it has none of %s, %s, %s", path, ManifestFile,
 			ResultFile, HistoryFile)
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestFind(t *testing.T) {
+func TestFindResolvesRunReferenceToDirectory(t *testing.T) {
 	store := filepath.Join(t.TempDir(), StoreDir)
 	ids := []string{
 		NewID(time.Unix(1000, 0), "quickstart", "aa11"),
@@ -68,8 +68,8 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// TestRegister checks that the store finds runs in other directories until those runs are removed.
-func TestRegister(t *testing.T) {
+// TestRegisteredRunIsFoundUntilItsDirectoryIsRemoved checks that the store finds runs in other directories until those runs are removed.
+func TestRegisteredRunIsFoundUntilItsDirectoryIsRemoved(t *testing.T) {
 	base := t.TempDir()
 	store, out := filepath.Join(base, StoreDir), filepath.Join(base, "out")
 	create := func(dir, scenario string) {
@@ -116,7 +116,7 @@ func TestRegister(t *testing.T) {
 	}
 }
 
-func TestNumberCountsRunsPerScenario(t *testing.T) {
+func TestRunSequenceNumberIncreasesPerScenario(t *testing.T) {
 	parent := t.TempDir()
 	for i, tt := range []struct {
 		scenario string
@@ -145,7 +145,7 @@ func TestNumberCountsRunsPerScenario(t *testing.T) {
 	}
 }
 
-func TestFindPrefersRunDirectoryToIDPrefix(t *testing.T) {
+func TestFindPrefersLocalRunDirectoryOverRunIDPrefix(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, dir := range []string{"a", filepath.Join(StoreDir, NewID(time.Unix(1000, 0), "quickstart", "aa11"))} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -112,7 +112,7 @@ func extractRemedy(why string) string {
 
 // Upgrade fills the fields that a result of an older version lacks. [ReadResult] calls it.
 func (r *Result) Upgrade() {
-	r.Reason = cmp.Or(r.Reason, reasonOfOldResult(r))
+	r.Reason = cmp.Or(r.Reason, inferReasonOfOldResult(r))
 	if r.Reason == SetupFailed && strings.HasPrefix(r.Why, "a probe did not match: ") {
 		r.FailedStep = ProbeStep
 	}
@@ -142,9 +142,9 @@ func (r *Result) Upgrade() {
 	r.Durability.upgrade()
 }
 
-// reasonOfOldResult derives the reason of an older result that has no reason code. It recognizes only the reasons on
+// inferReasonOfOldResult derives the reason of an older result that has no reason code. It recognizes only the reasons on
 // which advice depends, and returns "" for the others.
-func reasonOfOldResult(r *Result) Reason {
+func inferReasonOfOldResult(r *Result) Reason {
 	switch {
 	case r.Verdict != Inconclusive:
 		return ""

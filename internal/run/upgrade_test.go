@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestUpgradeEventFillsTheFieldsOfOlderRuns(t *testing.T) {
+func TestUpgradeEventFillsFieldsMissingFromOlderRuns(t *testing.T) {
 	const oomKill = "killed by SIGKILL (out of memory)"
 	refused := []FailedNode{{Node: "n1", State: "serves no get: refused"}}
 	for _, tt := range []struct{ old, want Event }{
@@ -47,7 +47,7 @@ func TestUpgradeEventFillsTheFieldsOfOlderRuns(t *testing.T) {
 	}
 }
 
-func TestUpgradeFillsTheFieldsOfAnOlderResult(t *testing.T) {
+func TestUpgradeFillsFieldsMissingFromOlderResult(t *testing.T) {
 	const lost = `k1: "v2" of client 1's put (op 2, n1, 1.000000 to 1.001000 s) was acknowledged`
 	r := Result{
 		Verdict: Inconclusive, Reason: SetupFailed, Why: "a probe did not match: n1",

@@ -69,8 +69,8 @@ type seriesReader struct {
 
 // A sourceLayout holds the metric names seen so far in the lines of one node and source, and their order.
 type sourceLayout struct {
-	fields map[string]*seriesField // keyed by seriesField.key
-	start  seriesField             // sentinel that precedes the first field of a line
+	fields   map[string]*seriesField // keyed by seriesField.key
+	sentinel seriesField             // sentinel that precedes the first field of a line
 }
 
 // A seriesField is one metric of a [sourceLayout], with the sink that receives its values.
@@ -102,7 +102,7 @@ func (r *seriesReader) tryFastPath(line []byte) bool {
 		return false
 	}
 	r.lineFields = r.lineFields[:0]
-	for last := &l.start; ; {
+	for last := &l.sentinel; ; {
 		f := last.next
 		n := 0
 		if f == nil || len(b) < len(f.key) || string(b[:len(f.key)]) != f.key {
