@@ -20,13 +20,13 @@ func TestReadEventsReportsMalformedLinesWithLineNumber(t *testing.T) {
 	for _, tt := range []struct{ name, in, want string }{
 		{"two events", good, ""},
 		{"none", "", ""},
-		{"the last without newline", strings.TrimSuffix(good, "\n"), ""},
-		{"a torn line", good + `{"t_ns":8,"ty`, "events.jsonl:3: the line is truncated"},
+		{"no newline after the last line", strings.TrimSuffix(good, "\n"), ""},
+		{"a truncated line", good + `{"t_ns":8,"ty`, "events.jsonl:3: the line is truncated"},
 		{"a blank line", good + "\n", "events.jsonl:3: the line is truncated"},
 		{"an unknown field", good + `{"t_ns":8,"type":"note","size":1}`, `events.jsonl:3: json: unknown field "size"`},
 		{"an unknown type", good + `{"t_ns":8,"type":"nothing"}`, `events.jsonl:3: unknown event type "nothing"`},
 		{
-			"two on a line", `{"t_ns":8,"type":"note"} {"t_ns":8,"type":"note"}`,
+			"two events on one line", `{"t_ns":8,"type":"note"} {"t_ns":8,"type":"note"}`,
 			"events.jsonl:1: trailing data after the object",
 		},
 		{"a line that is too long", `{"t_ns":8,"type":"note","text":"` + strings.Repeat("x", maxLineBytes) + `"}`, "events.jsonl:1: bufio.Scanner: token too long"},
@@ -50,13 +50,13 @@ func TestReadEventsReportsMalformedLinesWithLineNumber(t *testing.T) {
 func TestReadJSONErrorIncludesFileNameAndLineNumber(t *testing.T) {
 	type doc struct{ A, B int }
 	for _, tt := range []struct{ name, in, want string }{
-		{"good", "{\"A\":1,\n\"B\":2}\n", ""},
+		{"valid document", "{\"A\":1,\n\"B\":2}\n", ""},
 		{"wrong type", "{\"A\":1,\n\"B\":\"x\"}\n", "d.json:2: "},
 		{"unknown field", "{\"A\":1,\n\n\"C\":2}\n", `unknown field "C"`},
 		{"broken", "{\"A\":1,\n\"B\":}\n", "d.json:2: invalid character"},
-		{"cut off", "{\"A\":1,\n\"B\":2", "d.json:2: the file is truncated"},
+		{"truncated file", "{\"A\":1,\n\"B\":2", "d.json:2: the file is truncated"},
 		{"empty", "", "d.json:1: the file is truncated"},
-		{"two", "{}\n{}", "d.json:1: trailing data after the document"},
+		{"two documents", "{}\n{}", "d.json:1: trailing data after the document"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var d doc

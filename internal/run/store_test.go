@@ -40,19 +40,19 @@ func TestFindResolvesRunReferenceToDirectory(t *testing.T) {
 	for _, tt := range []struct {
 		name, word, want, err string
 	}{
-		{"the newest", "latest", ids[2], ""},
-		{"the one before", "latest~1", ids[1], ""},
-		{"too far back", "latest~3", "", "holds 3 runs"},
-		{"no count", "latest~x", "", "is not a number"},
-		{"a whole id", ids[0], ids[0], ""},
-		{"a prefix of the suffix", "bb", ids[1], ""},
+		{"latest run", "latest", ids[2], ""},
+		{"second latest run", "latest~1", ids[1], ""},
+		{"offset beyond the oldest run", "latest~3", "", "holds 3 runs"},
+		{"offset is not a number", "latest~x", "", "is not a number"},
+		{"full run id", ids[0], ids[0], ""},
+		{"prefix of the id's random suffix", "bb", ids[1], ""},
 		{"a prefix that is not unique", "a", "", "2 runs match"},
-		{"a prefix of the time", ids[1][:19], ids[1], ""},
-		{"no word", "", "", "empty name"},
+		{"prefix of the id's timestamp", ids[1][:19], ids[1], ""},
+		{"empty reference", "", "", "empty name"},
 		{"nothing", "zz", "", "none of the 3"},
 		{"a path", filepath.Join(store, ids[0]), ids[0], ""},
-		{"a path to something else", store, "", "not a run directory"},
-		{"a standing cluster's directory", clusterDir, "", "not a run directory"},
+		{"path of a directory that is not a run", store, "", "not a run directory"},
+		{"directory of a long-running cluster", clusterDir, "", "not a run directory"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := Find(store, tt.word)

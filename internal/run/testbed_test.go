@@ -43,17 +43,17 @@ func TestReadEventsRejectsMalformedEventData(t *testing.T) {
 		data      map[string]any
 		want      string // expected error text; "" if the data is valid
 	}{
-		{"whole", LoadEnded, load(func(map[string]any) {}), ""},
-		{"a word for a number", LoadEnded, load(func(d map[string]any) { d["sent"] = "many" }), "data of load.ended: json: cannot unmarshal string"},
-		{"another name", LoadEnded, load(func(d map[string]any) { d["lateness_ns"] = 7 }), `data of load.ended: json: unknown field "lateness_ns"`},
-		{"one is missing", LoadEnded, load(func(d map[string]any) { delete(d, "lateness_p99_ns") }), "data of load.ended: lateness_p99_ns is missing"},
-		{"all are missing", LoadEnded, nil, "data of load.ended: offered is missing"},
-		{"what older runs lack", LoadEnded, load(func(d map[string]any) { delete(d, "still_least_ns"); delete(d, "still") }), ""},
-		{"one is missing in a list", HostNoise, modified(Pack(parts), func(d map[string]any) {
+		{"complete data", LoadEnded, load(func(map[string]any) {}), ""},
+		{"string instead of a number", LoadEnded, load(func(d map[string]any) { d["sent"] = "many" }), "data of load.ended: json: cannot unmarshal string"},
+		{"unknown field", LoadEnded, load(func(d map[string]any) { d["lateness_ns"] = 7 }), `data of load.ended: json: unknown field "lateness_ns"`},
+		{"one required field is missing", LoadEnded, load(func(d map[string]any) { delete(d, "lateness_p99_ns") }), "data of load.ended: lateness_p99_ns is missing"},
+		{"all fields are missing", LoadEnded, nil, "data of load.ended: offered is missing"},
+		{"optional fields of newer runs are missing", LoadEnded, load(func(d map[string]any) { delete(d, "still_least_ns"); delete(d, "still") }), ""},
+		{"required field is missing in a list element", HostNoise, modified(Pack(parts), func(d map[string]any) {
 			delete(d["parts"].([]any)[0].(map[string]any), "foreign_cpu")
 		}), "data of host.noise: foreign_cpu is missing"},
-		{"a measurement that was not made", HostNoise, nil, ""},
-		{"data of what has none", Note, map[string]any{"term": 3}, "data of note: this event type has no data"},
+		{"optional measurements are missing", HostNoise, nil, ""},
+		{"data on an event type that has no data", Note, map[string]any{"term": 3}, "data of note: this event type has no data"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			line, err := json.Marshal(Event{Type: tt.eventType, Data: tt.data})
