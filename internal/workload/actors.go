@@ -14,7 +14,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// actors tracks the running [catalog.Actor]s of a load. Its methods do nothing on a nil pointer.
+// An actorGroup tracks the goroutines that run a load's [catalog.Actor]s, which are long-lived background clients such
+// as watchers and consumers. Its methods do nothing on a nil pointer.
 type actors struct {
 	stage   atomic.Int64
 	opCount atomic.Int64
@@ -67,13 +68,14 @@ func (a *actors) setStage(stage catalog.Stage) {
 	}
 }
 
-// Time limits of the drain, in which the actors read what remains after the final reads.
+// Time limits of the drain. The drain is the last stage of a run, in which the actors (background clients such as
+// watchers and consumers) read the data that they have not received yet.
 const (
-	// longDrainTimeout gives the actors enough time to wait for a lagging store and to prove a stall. An actor that
-	// makes no more progress ends earlier by itself.
+	// longDrainTimeout gives the actors enough time to wait for a lagging store and to prove that its deliveries have
+	// stalled. An actor that makes no more progress returns earlier by itself.
 	longDrainTimeout = 3 * payload.StallAfter
 	// shortDrainTimeout applies if a longer wait could not prove a stall, because the store has not recovered or does
-	// not accept the marker write.
+	// not accept the marker, which is the last write that the actors wait for.
 	shortDrainTimeout = 5 * time.Second
 	markerTimeout     = 10 * time.Second
 	markerRetryPause  = 100 * time.Millisecond
@@ -138,12 +140,14 @@ func (a *actors) stop() {
 	}
 }
 
-// A session implements [catalog.Session].
+// A session gives one actor its own client and its own log in the history. It implements [catalog.Session].
 type session struct {
-	actor        catalog.Actor
-	client       Client
-	log          *history.Log
-	clientNumber int // unlike in the load's pool, it does not change after an unknown outcome
+	actor  catalog.Actor
+	client Client
+	log    *history.Log
+	// clientNumber identifies the client in the history. Unlike the number of a client that sends scheduled operations,
+	// it stays the same after an operation with an unknown outcome.
+	clientNumber int
 	pool         *pool
 	actors       *actors
 	ledger       *catalog.Ledger

@@ -20,15 +20,15 @@ func (c Cluster) FollowAddresses() Cluster {
 	c.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		to := c.CurrentAddr(addr)
 		moved := func() bool { return c.CurrentAddr(addr) != to }
-		// The old address does not respond, so neither a connection attempt nor an idle connection would fail by
-		// itself.
+		// Nothing responds at a node's old address, so neither a connection attempt nor an idle connection would fail
+		// by itself after the node has moved.
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		go onAddressChange(moved, func() bool { return ctx.Err() == nil }, cancel)
 		conn, err := connect(ctx, network, to)
 		if tcp, ok := conn.(*net.TCPConn); ok {
 			go onAddressChange(moved, func() bool { return isOpen(tcp) }, func() {
-				_ = tcp.CloseRead() // only a shutdown: the client that owns the connection closes it
+				_ = tcp.CloseRead() // Only shut the connection down. The client that owns the connection closes it.
 				_ = tcp.CloseWrite()
 			})
 		}

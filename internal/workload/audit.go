@@ -17,7 +17,8 @@ import (
 // first write after a crash or a failover. Without that read, the write would hide the loss of the key's earlier value.
 type AuditSpec struct {
 	Replicated bool `json:"replicated,omitempty"` // the store can fail over
-	// EveryWrite audits each write after the first loss notice. It is for stores whose failovers cannot be observed.
+	// EveryWrite makes the load read the key before each write, once a [Notice] has reported a possible loss. It is
+	// meant for stores whose failovers cannot be observed.
 	EveryWrite bool `json:"every_write,omitempty"`
 	// Lagging is set if reads may be stale, so that an old value does not prove a loss; see [versionTracker].
 	Lagging bool `json:"lagging,omitempty"`
@@ -25,14 +26,15 @@ type AuditSpec struct {
 	Converge bool `json:"converge,omitempty"`
 }
 
-// A Notice is a message from the supervisor to the audit about the state of the store.
+// A Notice is a message from the supervisor to the load generator about the state of the store. The load generator uses
+// it to decide when keys must be read before their next write.
 type Notice struct {
 	Loss bool `json:"loss"` // the store may have lost writes just now
 	// Faulty is set if a fault is active or a node is not ready. It holds until the next notice.
 	Faulty bool `json:"faulty"`
 }
 
-// Timing of the audit.
+// Timing of the audit, which reads each key before its first write after a crash or a failover.
 const (
 	// failoverWindow is how long after the last fault a store may still be failing over.
 	failoverWindow = 5 * time.Second
@@ -41,8 +43,8 @@ const (
 	errorEpochInterval = time.Second
 )
 
-// An audit tracks which keys must be read before their next write. A new epoch starts whenever the store may have lost
-// writes.
+// A lossAudit tracks which keys must be read before their next write, so that the write cannot hide the loss of an
+// earlier value. Such a read is called an audit read. A new epoch starts whenever the store may have lost writes.
 //
 // Invariant: a key's entry in auditedEpochs is the current epoch only if a read that began in this epoch has completed
 // or was given up, or the key had no value before this epoch. The entry is 0 for a key without a value.
@@ -51,10 +53,12 @@ type audit struct {
 	writesToLeader bool            // each client sends all writes to one leader
 	versions       *versionTracker // nil unless Lagging is set
 	epoch          atomic.Uint32
-	auditedEpochs  []atomic.Uint32 // indexed by key number; empty if the workload has no audits
-	readCount      atomic.Int64
-	lastOpFailed   atomic.Bool // the latest operation did not succeed
-	slots          []auditSlot // indexed by client slot; only the goroutine that has the client uses its entry
+	// auditedEpochs holds, by key number, the epoch in which the key was last audited. It is empty if the workload has
+	// no audit reads.
+	auditedEpochs []atomic.Uint32
+	readCount     atomic.Int64
+	lastOpFailed  atomic.Bool // the latest operation did not succeed
+	slots         []auditSlot // indexed by client slot; only the goroutine that has the client uses its entry
 
 	mu         sync.Mutex
 	ackedNodes map[string]bool // the nodes that acknowledged a write in this epoch
@@ -76,6 +80,7 @@ type auditSlot struct {
 	nodeChanged bool   // a node other than writeNode sent the client's latest reply
 }
 
+// firstEpoch is the epoch before the store can have lost a write. No key needs an audit read in it.
 const firstEpoch = 1
 
 func newAudit(s Spec, final func(string) history.Request) *audit {
@@ -145,8 +150,8 @@ func (a *audit) needsRead(kind history.Kind, key string) bool {
 	return s != nil && s.Load() != 0 && (s.Load() < epoch || a.EveryWrite)
 }
 
-// mayNeedRead reports whether an operation needs an audit read, or the check in [BeforeSend] because its client has
-// changed nodes.
+// mayNeedRead reports whether an operation may have to wait for an audit read of its key. That is also the case for a
+// write whose client has switched to another node, because [BeforeSend] may then start a new epoch.
 func (a *audit) mayNeedRead(slot int, row plan.Row) bool {
 	kind := history.Kind(row.Kind)
 	return (a.slots[slot].nodeChanged && !kind.IsRead()) || a.needsRead(kind, row.Key)
@@ -159,9 +164,10 @@ func (a *audit) noteWrite(key string, epoch uint32) {
 	}
 }
 
-// leaveNode records that a client has stopped writing to its node. Clients see a failover before the supervisor does,
-// and a deposed leader may acknowledge writes long after the failover. So a new epoch starts if that node has
-// acknowledged a write in the current epoch. leaveNode does nothing if the current epoch is younger than minEpochAge.
+// leaveNode records that a client has stopped writing to its node, and starts a new epoch if that node has acknowledged
+// a write in the current epoch. It does so because clients see a failover before the supervisor does, and a deposed
+// leader may acknowledge writes long after the failover. leaveNode does nothing if the current epoch is younger than
+// minEpochAge.
 func (a *audit) leaveNode(s *auditSlot, minEpochAge time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -190,7 +196,7 @@ func (a *audit) noteOutcome(at *attempt, op *history.Op) {
 	if !a.Replicated {
 		return
 	}
-	// A client program may leave the node empty in its reply.
+	// A user-supplied client program may leave the node's name empty in its reply.
 	switch node := cmp.Or(op.Node, "?"); {
 	case !ok:
 		if !a.writesToLeader && s.writeNode != "" && a.epoch.Load() > firstEpoch && a.recentlyFaulty() {
@@ -227,7 +233,8 @@ func BeforeSend(ctx context.Context, node string) error {
 	return nil
 }
 
-// IsAudit reports whether ctx belongs to an audit read. A client routes it like a write.
+// IsAudit reports whether ctx belongs to an audit read, which reads a key before a write can hide the loss of its
+// value. A client must send such a read to the node that would get the write.
 func IsAudit(ctx context.Context) bool {
 	d, ok := ctx.(*deadlineContext)
 	return ok && d.audit != nil && d.write == nil

@@ -8,9 +8,9 @@ import (
 	"brownout/internal/history"
 )
 
-// send passes an attempt to its client and waits for the reply. A write first waits for the audit read of its key, if
-// one is needed. A successful audit read does not use up the write's timeout, but the attempt takes at most two
-// timeouts in total.
+// send passes an attempt to its client and waits for the reply. If a write could hide the loss of its key's value, send
+// first reads the key (an audit read). A successful audit read does not use up the write's timeout, but the attempt
+// takes at most two timeouts in total.
 func (c *caller) send(a *attempt) {
 	if a.req.Kind.IsRead() {
 		c.end(a, c.doWithTimeout(c.clients[a.slot], a.call, a.req))
@@ -50,8 +50,9 @@ func (c *caller) send(a *attempt) {
 	a.call += shift
 }
 
-// auditKey audits the key of a write, and reports whether the write may be sent. If not, the write must fail with the
-// error of the returned reply. A write of a key whose reads are stale is redirected to the spare key.
+// auditKey reads the key of a write before the write can replace its value, and reports whether the write may be sent.
+// If not, the write must fail with the error of the returned reply. While reads of the key return an old value, the
+// write is redirected to a spare key outside the load's key range.
 func (c *caller) auditKey(a *attempt, until time.Duration) (history.Reply, bool) {
 	key := a.req.Key
 	v := c.audit.versions
@@ -60,7 +61,7 @@ func (c *caller) auditKey(a *attempt, until time.Duration) (history.Reply, bool)
 			if c.audit.recentlyFaulty() {
 				return rep, false
 			}
-			// Give up the audit of this key: a store that fails its reads may still serve its writes.
+			// Do not try to read this key again in this epoch: a store that fails its reads may still serve its writes.
 			c.audit.auditedEpoch(key).Store(a.epoch)
 			return rep, c.clock.Now() < until
 		}
@@ -109,7 +110,7 @@ func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply
 	op.ID = history.AuditIDs + l.audit.readCount.Add(1)
 	op.Client = r.number
 	if l.audit.Lagging {
-		op.Data = "" // a replica's revision may be old even if the value is not
+		op.Data = "" // Drop the reply's payload, because a replica's revision may be old even if the value is current.
 	}
 	r.log.Add(&op)
 	if l.watcher != nil {
@@ -131,11 +132,12 @@ type readAhead struct {
 	load        *load
 	spawn       func(func()) // starts a goroutine that the load waits for
 	planned     []item       // operations taken from the driver that are not due yet
-	scanned     int          // how many of planned have been scanned in this epoch
+	scanned     int          // the number of entries of plannedOps that have been scanned in this epoch
 	epoch       uint32
-	startedKeys map[string]bool // the keys in planned whose audit read was started in this epoch
+	startedKeys map[string]bool // the keys in plannedOps whose audit read was started in this epoch
 }
 
+// next returns the next planned operation, starting with those that were already taken from the driver.
 func (r *readAhead) firstUnrecordedAttempt() item {
 	if len(r.planned) == 0 {
 		return r.driver.firstUnrecordedAttempt()

@@ -8,15 +8,16 @@ import (
 	"brownout/internal/history"
 )
 
-// An attempt is one request of an operation.
+// An attempt is one request that a client sends for an operation. An operation that is retried has several attempts.
 type attempt struct {
 	item
-	slot        int // the index of its client in the pool
-	req         history.Request
+	slot int // the index of the attempt's client in the pool
+	req  history.Request
+	// call and ret are the times at which the request was sent and at which the attempt ended.
 	call, ret   time.Duration
 	rep         history.Reply
-	epoch       uint32 // the audit's epoch when the request was sent
-	streak      int    // the streak that the request belongs to; see [streak.begin]
+	epoch       uint32 // the epoch of the [lossAudit] when the request was sent
+	streak      int    // the number that [successStreak.begin] returned for the request
 	alreadySent bool   // the event loop has already sent some or all of the request
 }
 
@@ -33,8 +34,8 @@ type job struct {
 	item
 }
 
-// assign passes a job to an idle goroutine, or starts a new goroutine for it. There are only as many goroutines as
-// clients were ever busy at once, so a large pool costs little until it is needed.
+// assignToWorker passes a job to an idle goroutine, or starts a new goroutine for it. The number of goroutines is the
+// highest number of clients that were ever busy at once, so a large pool costs little until it is needed.
 func (l *load) assign(slot int, it item) {
 	globalScaler.goroutineOps.Add(1)
 	select {
@@ -92,8 +93,8 @@ func (l *load) closedLoop(ctx context.Context, slot int) {
 	}
 }
 
-// One cas in mismatchInterval expects a value that its key does not have. Without contention all others match, and a
-// store that never compares would pass.
+// One compare-and-swap in every mismatchInterval operations deliberately expects a value that its key does not have.
+// Without contention all other compare-and-swaps match, so a store that never compares would otherwise pass.
 const mismatchInterval = 16
 
 // prepare builds the request of a planned operation in a.

@@ -52,7 +52,7 @@ type Direct interface {
 
 // A Pinner is a client that can be bound to a node.
 type Pinner interface {
-	// Pin sends all further operations to a node. They still follow its redirects.
+	// Pin sends all further operations to the given node. The client still follows that node's redirects.
 	Pin(node string)
 }
 
@@ -68,7 +68,7 @@ type Endpoint struct {
 	Addr string `json:"addr"` // host:port in the client's namespace
 }
 
-// A Node describes a node to a client program.
+// A Node is the description of a cluster node that is passed to a user-supplied client program.
 type Node struct {
 	Name    string `json:"name"`
 	Group   string `json:"group"`
@@ -77,7 +77,7 @@ type Node struct {
 	Replica bool   `json:"replica"`
 }
 
-// ByClient is the routing in which a client program chooses the node.
+// ByClient is the value of [Cluster.Prefer] with which a user-supplied client program chooses the node itself.
 const ByClient = "client"
 
 // A Cluster tells a client how to reach the target.
@@ -100,7 +100,8 @@ type Cluster struct {
 	LeaderOf LeaderOf
 	// Nodes returns all nodes with their latest known roles; it may be nil.
 	Nodes func() []Node
-	// Final marks the clients of the final reads, which ignore settings that send reads to replicas.
+	// Final is set for clients outside the measured load, such as those of the final reads. These clients ignore
+	// settings that send reads to replicas.
 	Final bool
 
 	Workload string            // the workload's kind; "" for kv
@@ -110,7 +111,8 @@ type Cluster struct {
 	Keys             int  // the workload's number of keys
 }
 
-// A LeaderOf returns the leader as one node reports it, or "" for none.
+// A LeaderOf is a function that asks the given node which node is the leader. It returns "" if the node knows no
+// leader.
 type LeaderOf func(ctx context.Context, node string) (leader string, err error)
 
 // A Dialer creates clients.
@@ -121,7 +123,8 @@ type Dialer interface {
 // Dialers returns the dialer of a client protocol, or an error if there is none.
 type Dialers func(protocol string) (Dialer, error)
 
-// Costly is implemented by a [Dialer] whose clients are expensive, such as separate processes.
+// Costly is implemented by a [Dialer] whose clients are so expensive that their number must be limited, for example
+// because each client is a separate process.
 type Costly interface {
 	// MostClients returns the maximum number of extra clients beyond those of the load, or 0 if there is no limit.
 	MostClients() int

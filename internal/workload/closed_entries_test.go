@@ -54,7 +54,8 @@ func TestClosedLoopAppliesLoadEntriesByCallTime(t *testing.T) {
 				t.Fatalf("%s of %s at %v", op.Kind, op.Key, time.Duration(op.Call))
 			}
 		}
-		// The last reads become unknown, because they may have seen a write that a killed generator did not record.
+		// Recover gives the last reads an unknown outcome, because they may have seen a write that a killed generator
+		// did not record.
 		if first, last := ops[0].Outcome, ops[len(ops)-1].Outcome; first != history.OK || last != history.Unknown {
 			t.Errorf("recovered outcomes from %s to %s", first, last)
 		}

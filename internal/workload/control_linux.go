@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// fdControl is the load generator's end of the socket pair to its supervisor.
+// fdControl is the file descriptor of the load generator's end of the socket pair that connects it to its supervisor.
 const fdControl = 3
 
 // A controlCall is one JSON line from the supervisor to the load generator. Each call gets a reply with the same id.
@@ -31,7 +31,7 @@ type controlCall struct {
 type controlReply struct {
 	ID      int64   `json:"id"`
 	Error   string  `json:"error,omitempty"`
-	Code    string  `json:"code,omitempty"` // the code of Error in sentinels, or ""
+	Code    string  `json:"code,omitempty"` // the code that sentinelCodes gives to Error, or "" if it has none
 	MaxPerS float64 `json:"max_per_s,omitempty"`
 	Report  *Report `json:"report,omitempty"`
 	Back    *Back   `json:"back,omitempty"`
@@ -45,7 +45,8 @@ type controlReply struct {
 	Question int64  `json:"question,omitempty"`
 }
 
-// sentinels are the errors that callers in the supervisor can match, the more specific first.
+// sentinelCodes assigns a code to each error that callers in the supervisor can match with [errors.Is]. More specific
+// errors come first.
 var sentinels = []struct {
 	code string
 	err  error

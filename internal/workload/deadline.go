@@ -12,7 +12,7 @@ type deadlineContext struct {
 	at       time.Time
 	timerCtx atomic.Pointer[timedContext]
 
-	audit *audit   // set for a scheduled write or an audit read
+	audit *audit   // set if the operation is a scheduled write, or the read that precedes such a write
 	write *attempt // set for a scheduled write; used by [BeforeSend]
 }
 
@@ -21,7 +21,8 @@ type timedContext struct {
 	cancel context.CancelFunc
 }
 
-// Cancellable reports whether ctx can end before its deadline. If not, a socket deadline suffices to honour it.
+// Cancellable reports whether ctx can end before its deadline. If it cannot, a client only needs to set a deadline on
+// its socket.
 func Cancellable(ctx context.Context) bool {
 	_, deadlineOnly := ctx.(*deadlineContext)
 	return !deadlineOnly && ctx.Done() != nil
@@ -31,7 +32,7 @@ func (d *deadlineContext) Deadline() (time.Time, bool) { return d.at, true }
 func (d *deadlineContext) Done() <-chan struct{}       { return d.startTimer().Done() }
 func (d *deadlineContext) Err() error                  { return d.startTimer().Err() }
 
-// Value lets derived contexts attach to the timer without a goroutine.
+// Value forwards to the timer's context, so that derived contexts can attach to the timer without a goroutine.
 func (d *deadlineContext) Value(key any) any {
 	if t := d.timerCtx.Load(); t != nil {
 		return t.Value(key)
@@ -39,6 +40,7 @@ func (d *deadlineContext) Value(key any) any {
 	return nil
 }
 
+// start starts the deadline timer unless it is already running, and returns the context that the timer cancels.
 func (d *deadlineContext) startTimer() context.Context {
 	if d.timerCtx.Load() == nil {
 		ctx, cancel := context.WithDeadline(context.Background(), d.at)

@@ -13,12 +13,12 @@ import (
 // into a closed one: 64 Ki operations cover a stall of half a minute at 2000/s.
 const maxQueueSize = 64 << 10
 
-// An item is a planned operation that has not been sent yet.
+// A plannedOp is a planned operation that has not been sent yet.
 type item struct {
 	row           plan.Row
 	due           time.Duration
-	dispatchDelay time.Duration // how late the pacer was when it dispatched the item
-	clientWasFree bool          // a client was free when the item was dispatched
+	dispatchDelay time.Duration // how long after its due time the operation was dispatched
+	clientWasFree bool          // a client was free when the operation was dispatched
 	paddedValue   string        // the value as it is sent; "" if it is not padded yet
 	resumed       *attempt      // if set, an attempt to continue; the other fields are unused
 }
@@ -27,7 +27,7 @@ type item struct {
 // shard may occupy only its share of a pool that can grow, so that a dead shard does not delay the others.
 //
 // mu guards the fields below it. No operation waits while a client is idle, unless its shard has used up its share.
-// busy mirrors the number of clients that are not in free, for readers without the lock.
+// busyClients mirrors the number of clients that are not in freeSlots, for readers without the lock.
 type dispatcher struct {
 	busy         atomic.Int64  // number of busy clients
 	clientNeeded chan struct{} // signals that an operation was queued for lack of a client
@@ -131,7 +131,8 @@ func (d *dispatcher) dequeueFor(slot int, now time.Duration) (it item, queued bo
 	return it, true
 }
 
-// nextShard returns the shard with the oldest queued operation among those below their share, or -1.
+// nextShard returns the shard with the oldest queued operation, or -1 if there is none. It considers only shards that
+// occupy fewer than maxPerShard clients.
 func (d *dispatcher) nextShard() int {
 	next := -1
 	for i := 0; i < len(d.shards) && d.waiting > 0; i++ {
@@ -143,7 +144,7 @@ func (d *dispatcher) nextShard() int {
 	return next
 }
 
-// needsClient reports whether one more client would have work.
+// needsClient reports whether a queued operation could be sent if the pool had one more client.
 func (d *dispatcher) needsClient() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -170,7 +171,8 @@ func (d *dispatcher) countDeniedRetry(now time.Duration) {
 	d.usage.DeniedIn[d.usage.advance(now)]++
 }
 
-// Resolution of [run.PoolData]. The step doubles when the series are full, so their size is bounded.
+// Time resolution of the series in [run.PoolData]. The step doubles whenever the series reach maxUsageSteps entries, so
+// their size is bounded.
 const (
 	usageStep     = 100 * time.Millisecond
 	maxUsageSteps = 4096
@@ -179,8 +181,10 @@ const (
 // A poolUsage accumulates the time series of [run.PoolData].
 type poolUsage struct {
 	run.PoolData
-	clients          int64
-	at, busy, queued int64 // the time in ns up to which usage is recorded, and the counts at that time
+	clients int64
+	// recordedUntil is the time in ns up to which usage is recorded. busy and queued are the numbers of busy clients
+	// and queued operations at that time.
+	at, busy, queued int64
 }
 
 // set records the numbers of busy clients and queued operations from now on.

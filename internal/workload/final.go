@@ -14,15 +14,16 @@ import (
 // Limits of the final reads, which read the written keys once more after a load.
 const (
 	minFinalReaders = 64
-	// keysPerFinalReader sets the number of clients if that gives more than minFinalReaders, so that a preloaded store
-	// is read faster.
+	// keysPerFinalReader is the number of keys for each client of the final reads, if that results in more than
+	// minFinalReaders clients. The many keys of a preloaded store are then read faster.
 	keysPerFinalReader = 1000
 	// finalTimePerKey is added to the total time limit of the final reads for each key.
 	finalTimePerKey = 5 * time.Millisecond
 	// minFinalTimeout is the minimum timeout of one read. With a shorter timeout, the readers could keep the store
 	// overloaded indefinitely.
 	minFinalTimeout = time.Second
-	// convergeTimeout is how long the final reads retry old values on a store whose reads may be stale.
+	// convergeTimeout is how long the final reads keep rereading a key that returns an old value, on a store whose
+	// reads may be stale.
 	convergeTimeout = 10 * time.Second
 	// maxRereads limits the extra rounds of reads for the keys of transactions with an unknown outcome.
 	maxRereads = 5
@@ -51,7 +52,7 @@ func (w keyBitmap) keys() (keys []string) {
 	return keys
 }
 
-// noteWrite marks the keys of a write for the final reads.
+// noteWrite records the keys of a write, so that the final reads include them.
 func (p *pool) noteWrite(req history.Request, outcome history.Outcome) {
 	if p.workload.Writes == nil {
 		p.written.add(req.Key)
@@ -65,7 +66,7 @@ func (p *pool) noteWrite(req history.Request, outcome history.Outcome) {
 	}
 }
 
-// writtenKeys returns the keys of the final reads.
+// writtenKeys returns the keys that the load may have written, which the final reads must read.
 func (p *pool) writtenKeys() (keys []string) {
 	for key := range p.multiKeyWrites.Range {
 		keys = append(keys, key.(string))
@@ -88,8 +89,8 @@ func (p *pool) finalReads(
 	}
 	var seen sync.Map // maps a key to the payload of its latest final read
 	missing, _, err = p.readKeys(ctx, d, keys, timeout, notify, &seen)
-	// A transaction of unknown outcome may commit between the reads of two of its keys. Reading those keys until none
-	// changes keeps that from looking like half a commit.
+	// A transaction with an unknown outcome may commit between the reads of two of its keys, which would look like a
+	// partial commit. So its keys are read again until none of them changes.
 	inDoubt := slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
 		_, doubted := p.inDoubtKeys.Load(key)
 		return !doubted
@@ -101,7 +102,8 @@ func (p *pool) finalReads(
 	return missing, err
 }
 
-// readKeys is one round of the final reads. changed reports whether a key's payload differs from that in seen.
+// readKeys performs one round of the final reads. changed reports whether the payload of a key differs from the one
+// that seen holds from the previous round.
 func (p *pool) readKeys(
 	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(News), seen *sync.Map,
 ) (missing []string, changed bool, err error) {

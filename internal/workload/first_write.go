@@ -27,18 +27,20 @@ type FirstWrite struct {
 
 // A firstWriter repeats requests until they succeed, and counts their errors.
 type firstWriter struct {
-	// clients take turns after each error, because a server with a connection limit may serve only some of them.
+	// clients holds the clients to send with. The writer moves to the next client after each error, because a server
+	// with a connection limit may serve only some of them.
 	clients     []Client
 	failures    int
 	timeout     time.Duration
 	errorCounts map[Refusal]int
 }
 
-// firstWrite sends a write and reads it back, and retries both until timeout. It does not verify the value, which is
-// left to the checks.
+// sendFirstWrite sends a test write and reads it back, and retries both until timeout. It does not verify the value,
+// which is left to the consistency checks.
 func (p *pool) firstWrite(ctx context.Context, timeout time.Duration) (out FirstWrite, err error) {
 	write, key := p.firstRequest()
-	// If a load begins idle, its scenario may erase the disks first, which would lose a recorded message.
+	// A scenario whose load begins with an idle period may erase the disks in that period, which would lose a message
+	// that is recorded here.
 	beginsIdle := slices.ContainsFunc(p.spec.Load.Entries,
 		func(e plan.LoadEntry) bool { return e.Idle && e.Start == 0 })
 	if key == "" && (p.workload.First == nil || beginsIdle) {
@@ -85,7 +87,8 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 	var replica *reader
 	if readers.connectAll(ctx) == nil { // the replicas may not speak the clients' protocol
 		replica = <-readers.idle
-		readers.idle <- replica // put it back at once: the load has not started, so nothing else takes it
+		// Put the reader back at once. The load has not started, so no other goroutine can take it.
+		readers.idle <- replica
 		if !p.dialsPrograms() { // a client program was already warmed up when it was dialed
 			_ = warmUp(ctx, []Client{replica.Client}) // if the client is not ready, its read fails
 		}
@@ -115,8 +118,9 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 	return ok
 }
 
-// firstExchange is the first write of a workload without final reads. The history gets each message that the store may
-// have accepted, since the load's consumers will receive it. Times are a counter, as in [pool.preload].
+// sendFirstMessage sends the test write of a workload without final reads, and reports whether it succeeded. Each
+// message that the store may have accepted is added to the history, since the load's consumers will receive it. The
+// recorded times come from a counter, as in [pool.preload].
 func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 	log := p.rec.Log()
 	tick := -int64(time.Second)
@@ -151,8 +155,8 @@ func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 	return ok
 }
 
-// firstRequest returns a write like those of the load, and a key that it writes. The key is "" if the load does not
-// write, or has no read that would show a write.
+// firstWriteRequest returns a write like those of the load, and a key that it writes. The key is "" if the load does
+// not write, or has no read that would show a write.
 func (p *pool) firstRequest() (write history.Request, key string) {
 	if p.workload.Final == nil || !p.spec.Load.Source().Keyed {
 		return write, ""
@@ -168,7 +172,8 @@ func (p *pool) firstRequest() (write history.Request, key string) {
 			continue
 		}
 		write = p.calibrationRequest(row)
-		if load.Kind == "" { // a client program may parse the number of a key
+		// Use a key of the usual form, because a user-supplied client program may parse the key's number.
+		if load.Kind == "" {
 			write.Key = keyName(2 * load.Keys) // the first key after the load's keys and their spare keys
 		}
 		key = write.Key

@@ -15,7 +15,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A proxiedStore is a proxy and the replica behind it, each with the data that its clients see.
+// A proxiedStore is a fake proxy and the fake replica behind it. The two may share their data or keep separate data.
 type proxiedStore struct{ proxy, replica *store }
 
 func (p proxiedStore) Dial(ctx context.Context, to Cluster) (Client, error) {

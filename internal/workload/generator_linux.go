@@ -30,7 +30,7 @@ type Generator struct {
 	done       chan struct{} // closed when the process has ended and waitErr is set
 	waitErr    error
 	violations chan Violation // receives the first violation
-	programs   proc.Family    // the clients' own processes
+	programs   proc.Family    // the child processes of the load generator that run client programs
 
 	mu           sync.Mutex
 	lastCallID   int64
@@ -45,8 +45,8 @@ type Generator struct {
 	onKeys       func(KeyProgress)
 }
 
-// Start starts the load generator in a network namespace (nil: our own). The process dies with its parent. run is the
-// run's short id, which marks the process for cleanup; logPath receives its output.
+// Start starts the load generator in the network namespace ns, or in the caller's namespace if ns is nil. The process
+// dies with its parent. run is the run's short id, which marks the process for cleanup; logPath receives its output.
 func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*Generator, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -56,8 +56,9 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 		return nil, fmt.Errorf("start load generator: %w", err)
 	}
 	if ns != nil {
-		// A client reconnects after each timeout. With the defaults, closed connections would use up the ports at 470 a
-		// second, and connect(2) would search long for a free one. Best effort: /proc/sys may be read-only.
+		// A client reconnects after each timeout. With the kernel's defaults, closed connections would use up the local
+		// ports at 470 connections a second, and connect(2) would take long to find a free port. Errors are ignored,
+		// because /proc/sys may be read-only.
 		_ = link.Sysctl(ns, link.Setting{Path: "ipv4/tcp_max_tw_buckets", Value: "2048"},
 			link.Setting{Path: "ipv4/ip_local_port_range", Value: "16384 65535"})
 	}
@@ -266,7 +267,7 @@ func logTail(path string) string {
 // PID returns the process's pid.
 func (g *Generator) PID() int { return g.pid }
 
-// ProgramsCPU returns the CPU time that the clients' own processes have used so far.
+// ProgramsCPU returns the CPU time that the load generator's child processes, the client programs, have used so far.
 func (g *Generator) ProgramsCPU() time.Duration { return g.programs.CPUTime(g.pid) }
 
 // Dial creates the load's clients and waits until they are ready, so that their start-up does not count as latency.
@@ -295,7 +296,7 @@ func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (max
 	return a.MaxPerS, err
 }
 
-// OnKeys sets the receiver of the progress of the preload and the final reads.
+// OnKeys sets the function that receives progress updates during the preload and the final reads.
 func (g *Generator) OnKeys(f func(KeyProgress)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -385,7 +386,7 @@ func (g *Generator) Stop() {
 	_, _, _ = g.send(controlCall{Verb: "stop"}) // an error means that the generator has already exited
 }
 
-// Notify passes a notice to the audit, and does not wait for an answer.
+// Notify tells the load generator that the store is faulty or may have lost writes. It does not wait for a reply.
 func (g *Generator) Notify(n Notice) {
 	_, _, _ = g.send(controlCall{Verb: "notice", Notice: n}) // an error means that the generator has already exited
 }
@@ -396,7 +397,8 @@ func (g *Generator) HangUp(ctx context.Context, s Spec) error {
 	return err
 }
 
-// Release waits up to timeout for the actors to finish, and closes all clients. Later final reads use one client.
+// Release waits up to timeout for the workload's background clients (actors) to finish, and closes all clients. Later
+// final reads use only one client.
 func (g *Generator) Release(ctx context.Context, s Spec, timeout time.Duration) error {
 	_, err := g.callWithTimeout(ctx, timeout+dialTimeout, controlCall{Verb: "release", Spec: &s, Within: timeout})
 	return err
@@ -412,9 +414,10 @@ func (g *Generator) FinalReads(
 	return r.Missing, err
 }
 
-// A Back is the result of reading the keys back in the final reads.
+// A Back is the result of the final reads, which read the written keys back after the load.
 type Back struct {
-	Keys    int           `json:"keys"` // number of keys to read
+	Keys int `json:"keys"` // number of keys to read
+	// Missing lists the keys that could not be read.
 	Missing []string      `json:"missing,omitempty"`
 	Took    time.Duration `json:"took_ns"`
 }

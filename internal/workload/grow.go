@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// startPauseFactor is the pause after the start of a client program, as a multiple of the time that the start took.
+// startPauseFactor is the length of the pause after a client program has been started, as a multiple of the time that
+// the program took to start.
 const startPauseFactor = 3
 
 // poolLimit returns the size to which the pool may grow. The pool does not grow in a closed loop, or with [Spec.Hurry],
@@ -26,7 +27,7 @@ func (l *load) shardOf(key string) int {
 	return l.sharder.ShardOf(key)
 }
 
-// grow adds clients to the pool, one at a time, while operations wait for a client. It returns when ctx ends or the
+// growPool adds clients to the pool, one at a time, while operations wait for a client. It returns when ctx ends or the
 // pool has reached limit. A client program gets work only after it has started, and a pause follows each start, so that
 // the starts do not starve the nodes of CPU time.
 func (l *load) grow(ctx context.Context, limit int) {

@@ -8,18 +8,19 @@ import (
 
 // Health describes whether a store served the operations that the clients sent after a given time.
 type Health struct {
-	Served bool `json:"served"` // a write succeeded, or Steady is set
-	Steady bool `json:"steady"` // all requests of a whole streak succeeded; see [streak]
+	Served bool `json:"served"` // a write succeeded, or the field below is set
+	Steady bool `json:"steady"` // a whole series of consecutive requests succeeded; see [successStreak]
 }
 
-// A streak is complete after streakWrites writes or after streakDuration, whichever comes first.
+// A [successStreak] is complete after streakWrites writes or after streakDuration, whichever comes first.
 const (
 	streakWrites   = 8
 	streakDuration = 500 * time.Millisecond
 )
 
-// A streak is a series of consecutive requests. It starts again when one of them fails, and is steady when all have
-// succeeded. Simply counting successes would miss a shard or a node that hangs while the others reply.
+// A successStreak tracks a series of consecutive requests, to detect when a store has recovered. The series starts
+// again when one request fails, and the store counts as healthy when all requests have succeeded. Simply counting
+// successes would miss a shard or a node that hangs while the others reply.
 type streak struct {
 	tracking atomic.Bool // if false, begin and end return without taking the lock
 

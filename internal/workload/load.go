@@ -22,51 +22,53 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// flushInterval is how often the spool is flushed. A killed run loses at most the operations of this last interval.
+// flushInterval is how often the spool, the binary file of recorded operations, is flushed. A killed run loses at most
+// the operations of the last interval.
 const flushInterval = 200 * time.Millisecond
 
 // neverWritten is the value that a cas expects if no client has seen a value of the key. No operation has number 0, so
 // the cas does not swap and returns the current value.
 const neverWritten = "v0"
 
-// A pool holds the clients of a load. Their number is the only limit of the open loop: when all are busy and the pool
-// cannot grow, due operations queue. Latency includes that wait, but a stalled target sees at most that many operations
-// at once.
+// A pool holds the clients of a load. The number of clients is the only limit on an open loop: when all are busy and
+// the pool cannot grow, due operations are queued. Latency includes the time in the queue, but a stalled target has at
+// most one operation per client in flight.
 type pool struct {
 	spec             Spec
 	workload         catalog.Workload
 	clock            clock.Clock
 	dialer           Dialer
 	clients          []Client // indexed by slot; entries from size onwards are nil
-	size             int      // number of clients; during a load, only [load.grow] uses it
+	size             int      // the number of clients; during a load, only [load.growPool] uses it
 	readers          *readerPool
 	nextClientNumber atomic.Int64 // the next unused client number
 	maxOpID          atomic.Int64 // highest operation number so far
 	end              atomic.Int64 // end time of the running load, as a time.Duration; 0 if none runs
-	endedAt          atomic.Int64 // the end time that the load reached; 0 until then
+	endedAt          atomic.Int64 // the end time at which the load stopped; 0 until it has reached that time
 	rec              *history.Recorder
 	logs             []*history.Log
 	clientNumbers    []int // each client's number in the history, indexed by slot
 	lastSeen         lastSeenValues
 	written          keyBitmap
 	multiKeyWrites   sync.Map // keys written by multi-key requests; see [catalog.Workload.Writes]
-	inDoubtKeys      sync.Map // the subset written by a request with an unknown outcome
+	inDoubtKeys      sync.Map // those of multiKeyWrites that a request with an unknown outcome wrote
 	ledger           catalog.Ledger
 	audit            *audit
 	streak           streak
-	sessions         []*session // one for each actor
+	sessions         []*session // one session for each of the workload's actors
 	actors           *actors    // nil until the load starts
 
-	bypassProxy       bool // the readers go to the replicas behind a proxy
+	bypassProxy       bool // audit reads go directly to the replicas behind a proxy
 	preloaded         bool // every key has a value
 	singleFinalReader bool // the final reads use only one client
 }
 
-// lastSeenValues holds the value of each key that any client saw last. A cas expects that value, so its expected value
-// is the only part of the stream that depends on replies.
+// lastSeenValues holds the value of each key that any client saw last. A compare-and-swap expects that value. The
+// expected value is therefore the only part of the load's requests that depends on earlier replies.
 type lastSeenValues struct {
-	mu     sync.Mutex
-	values map[string]*string // padded as on the wire; the map is nil if the load has no cas
+	mu sync.Mutex
+	// values holds the values with their padding. The map is nil if the load has no compare-and-swap.
+	values map[string]*string
 }
 
 func (s *lastSeenValues) get(key string) (string, bool) {
@@ -94,7 +96,8 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	p.clients = make([]Client, spec.Load.PoolSize())
 	p.logs = make([]*history.Log, len(p.clients))
 	p.clientNumbers = make([]int, len(p.clients))
-	p.written = newKeyBitmap(2 * spec.Load.Keys) // each key has a spare; see [versionTracker]
+	// Twice the number of keys is needed, because each key has a spare key; see [versionTracker].
+	p.written = newKeyBitmap(2 * spec.Load.Keys)
 	p.audit = newAudit(spec, w.Final)
 	p.readers = p.newReaderPool(func() Cluster { return p.spec.cluster(p.spec.Load.Endpoints) })
 	if slices.Contains(spec.Load.Kinds(), string(history.CAS)) {
@@ -147,7 +150,7 @@ func (p *pool) closeClients() {
 	p.readers.close()
 }
 
-// A load is one run of a pool.
+// A load holds the state of one call of [pool.run], which sends the scheduled operations with the pool's clients.
 type load struct {
 	*pool
 	stream    *Stream
@@ -165,7 +168,7 @@ type load struct {
 	ok, fail, unknown, sent, unsent atomic.Int64
 	readsAhead                      atomic.Int64 // number of audit reads that [readAhead] has in flight
 	historyCPU, checkerCPU          cputime.Account
-	offered                         int64         // number of operations offered so far
+	offered                         int64         // the number of operations that were dispatched or started so far
 	allGetsUntil                    time.Duration // no get is skipped until this time; see [load.shouldSkip]
 	latenessMu                      sync.Mutex
 	lateness                        stats.Hist
@@ -280,7 +283,7 @@ func (l *load) flushAndReport(ended chan struct{}, stop context.CancelFunc, noti
 	}
 }
 
-// due returns when a planned operation of an open loop is due.
+// dueTime returns the time at which a planned operation of an open loop is due.
 func (s Spec) due(row plan.Row) time.Duration {
 	if s.Load.Rate > 0 {
 		return s.Start + time.Duration(row.Due)
@@ -338,7 +341,7 @@ func (g goroutineDriver) sleep(ctx context.Context, until time.Duration) error {
 func (g goroutineDriver) startTimer(slot int, it item) { g.assign(slot, it) }
 func (goroutineDriver) stop()                          {}
 
-// pace dispatches each operation when it is due, or immediately if it is late, until the load ends.
+// dispatchOnSchedule dispatches each operation when it is due, or immediately if it is late, until the load ends.
 func (l *load) pace(ctx context.Context, d *readAhead) {
 	defer d.stop()
 	now := l.clock.Now()
@@ -366,11 +369,12 @@ func (l *load) pace(ctx context.Context, d *readAhead) {
 	}
 }
 
-// shouldSkip reports whether a load with [Spec.Hurry] leaves out an operation. It skips all operations while some are
-// queued, so an outage builds no backlog. While the store keeps up, it sends only every fourth get, since the audit
-// reads each key after a crash anyway.
+// shouldSkip reports whether a load with [Spec.Hurry] leaves out an operation. Such a load skips all new operations
+// while any operation is queued, so an outage builds no backlog. While the store keeps up, the load sends only every
+// fourth get, since each key is read before its first write after a crash anyway.
 func (l *load) shouldSkip(row plan.Row, now time.Duration) bool {
-	const afterBacklog = 500 * time.Millisecond // all gets are sent for this long, to observe late and repeated writes
+	// afterBacklog is how long all gets are sent after a backlog, to observe writes that apply late or twice.
+	const afterBacklog = 500 * time.Millisecond
 	switch {
 	case !l.spec.Hurry:
 		return false
@@ -448,9 +452,9 @@ func (p *pool) raiseMaxOpID(op int64) {
 	}
 }
 
-// sampleCPU calls f for operation number n. It times every 61st call and adds 61 times that duration to the account. It
-// uses the wall clock, because reading the CPU clock costs more than f. Each measurement is capped, to exclude time in
-// which the thread was preempted.
+// sampleCPU calls f for operation number n, and estimates the CPU time of all such calls from a sample. It times every
+// 61st call and adds 61 times that duration to account. It uses the wall clock, because reading the CPU clock costs
+// more than f. Each measurement is capped, to exclude time in which the thread was preempted.
 func sampleCPU(account *cputime.Account, n int64, f func()) {
 	const interval, limit = 61, 100 * time.Microsecond
 	if n%interval != 0 {

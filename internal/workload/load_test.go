@@ -25,8 +25,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// A store is an in-memory target. If before is set, it runs first for each request and may delay the request or supply
-// its reply.
+// A fakeStore is an in-memory target. If intercept is set, it runs first for each request and may delay the request or
+// supply its reply.
 type store struct {
 	mu     sync.Mutex
 	values map[string]string
@@ -485,8 +485,8 @@ func TestCalibrateMeasuresSustainedThroughput(t *testing.T) {
 	})
 }
 
-// The spool of a killed generator is completed from the plan. The history must contain every write that may have been
-// sent, and the recorded operations must be unchanged.
+// A killed generator leaves some operations unrecorded, and Recover adds them from the plan. The history must contain
+// every write that may have been sent, and the recorded operations must be unchanged.
 func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -590,7 +590,7 @@ func TestErrorTextIsOneLineOfBoundedLength(t *testing.T) {
 	}
 }
 
-// The test makes the pacer oversleep once.
+// The test makes the generator sleep too long once, and expects that stall in the report.
 func TestLoadReportsGeneratorStalls(t *testing.T) {
 	const at, long = 300 * time.Millisecond, 400 * time.Millisecond
 	light, s := testLoad, &store{}

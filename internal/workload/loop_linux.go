@@ -13,8 +13,9 @@ import (
 
 // Tuning of the event loop.
 const (
-	batchSize     = 32                     // number of operations that are planned or recorded at a time
-	batchIdleTime = 150 * time.Microsecond // idle time that a batch needs in order to delay no operation
+	batchSize = 32 // number of operations that are planned or recorded at a time
+	// batchIdleTime is the idle time that the loop needs to process a batch without delaying an operation.
+	batchIdleTime = 150 * time.Microsecond
 	// yieldInterval is how long the loop may keep the processor from other goroutines, such as those that flush the
 	// spool and handle the supervisor's calls.
 	yieldInterval = 5 * time.Millisecond
@@ -25,7 +26,7 @@ const (
 	maxPrepaddedSize = 4 << 10
 )
 
-// An eventLoop drives an open loop of [Direct] clients from the pacer's goroutine.
+// An eventLoop drives an open loop of [Direct] clients from the goroutine that dispatches the operations.
 //
 // Between two operations the nodes evict the generator from the CPU's caches, so the cost of an operation is
 // proportional to the code that runs at its two wake-ups. The loop therefore only writes a request at the first wake-up
@@ -35,7 +36,7 @@ type eventLoop struct {
 	caller
 	poller       *epoll.Poller
 	loopClients  []loopClient // indexed by client slot
-	planned      []item       // planned operations; the next one is at index taken
+	planned      []item       // a batch of planned operations; the next one is at index nextIndex
 	taken        int
 	sentAttempts []sentAttempt // sent attempts in call order; some may have ended
 	active       int           // number of attempts in flight
@@ -50,7 +51,7 @@ type eventLoop struct {
 type loopClient struct {
 	direct          Direct // nil until the client's first operation
 	watchedFDs      []int  // the client's sockets in the poller; empty while a goroutine has the client
-	fallbackOpsLeft int    // how many more operations go to a goroutine
+	fallbackOpsLeft int    // how many more of the client's operations a worker goroutine performs
 	fd              int    // the socket of the attempt in flight, or -1
 	attempt         attempt
 }
@@ -78,6 +79,7 @@ func newDriver(l *load) driver {
 	return e
 }
 
+// next returns the next planned operation, and plans a new batch when the current batch is used up.
 func (e *eventLoop) firstUnrecordedAttempt() item {
 	if e.taken == len(e.planned) {
 		e.planBatch()
@@ -100,7 +102,7 @@ func (e *eventLoop) planBatch() {
 	}
 }
 
-// startTimer sends an operation, or hands it over to a goroutine.
+// start sends an operation with the client in slot, or hands the operation over to a worker goroutine.
 func (e *eventLoop) startTimer(slot int, it item) {
 	if e.needsPoll {
 		e.handleEvents(e.poller.Poll()) // a node may have closed the connection
@@ -153,7 +155,8 @@ func (e *eventLoop) unwatch(lc *loopClient) {
 	lc.watchedFDs = lc.watchedFDs[:0]
 }
 
-// handOver gives a client to a goroutine, which may close the sockets and appends to the client's log.
+// handOver passes a client and its operation to a worker goroutine. It first stops watching the client's sockets and
+// records the ended attempts, because the goroutine may close the sockets and appends to the client's log.
 func (e *eventLoop) handOver(slot int, it item) {
 	e.unwatch(&e.loopClients[slot])
 	e.recordEnded()
@@ -187,7 +190,8 @@ func (e *eventLoop) handleEvents(events []epoll.Event) {
 		switch {
 		case !slices.Contains(lc.watchedFDs, ev.FD): // an earlier event has removed the socket from the poller
 		case lc.fd < 0:
-			e.unwatch(lc) // the next operation inspects the socket
+			// The idle client's socket has an event. The client's next operation checks whether it is usable.
+			e.unwatch(lc)
 		case ev.FD != lc.fd || ev.Closed:
 			e.resumeOnGoroutine(ev.ID, wholeRequest, nil)
 		case e.receive(ev.ID):
@@ -235,7 +239,7 @@ func (e *eventLoop) recordEnded() {
 	e.ended = e.ended[:0]
 }
 
-// expire hands the attempts that have timed out over to goroutines, and returns the time of the next timeout.
+// handOverTimedOut hands the attempts that have timed out over to goroutines, and returns the time of the next timeout.
 func (e *eventLoop) expire(now time.Duration) time.Duration {
 	for ; len(e.sentAttempts) > 0; e.sentAttempts = e.sentAttempts[1:] {
 		f := e.sentAttempts[0]

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/history"
 )
 
-// passProgressInterval is how often a [keyPass] reports its progress.
+// passProgressInterval is how often the preload and the final reads report their progress.
 const passProgressInterval = 2 * time.Second
 
 // A KeyProgress is the progress of the preload or of the final reads.
@@ -22,10 +22,10 @@ type KeyProgress struct {
 	Took  time.Duration `json:"took_ns"`
 }
 
-// A keyPass sends one operation for each of many keys, outside the measured load. Its clients use the leader,
-// whatever the load prefers.
+// A keyPass sends one operation for each of many keys, outside the measured load. The preload and the final reads are
+// such passes. Its clients send to the leader, regardless of the load's routing.
 type keyPass struct {
-	phase         string // the phase in the history
+	phase         string // the phase under which the history records the operations
 	keys, clients int
 	idleTimeout   time.Duration // the pass ends if no key succeeds for this long
 	notify        func(News)    // receives progress updates; may be nil
@@ -84,8 +84,8 @@ func (k keyPass) run(
 	return slices.Concat(failed...), p.rec.Flush()
 }
 
-// flushAndReport periodically flushes the spool and reports progress. It returns when ctx ends, the spool fails or the
-// pass stalls.
+// flushAndReport periodically flushes the recorded operations to disk and reports progress. It returns when ctx ends, a
+// flush fails, or no key has succeeded for k.idleTimeout.
 func (k keyPass) flushAndReport(ctx context.Context, rec *history.Recorder, done *atomic.Int64) {
 	began := time.Now()
 	advanced := began

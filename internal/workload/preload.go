@@ -12,7 +12,9 @@ import (
 
 // Limits of the preload, which writes every key before a load.
 const (
-	maxPassClients  = 256      // high, so that a store commits in large batches
+	// maxPassClients is the most clients that the preload or the final reads use. It is high so that a store commits in
+	// large batches.
+	maxPassClients  = 256
 	maxPreloadBytes = 16 << 20 // total size of the values in flight
 	preloadTimeout  = 10 * time.Second
 	// preloadIdleTimeout ends the preload if the store acknowledges no write for this long.

@@ -8,7 +8,8 @@ import (
 	"brownout/internal/history"
 )
 
-// A Probe is one request that a single client sends to the leader until it succeeds. It is not recorded in the history.
+// A Probe is one request that tests whether the store serves. A single client sends it to the leader until it succeeds
+// or its time is up. It is not recorded in the history.
 type Probe struct {
 	Request history.Request `json:"request"`
 	Within  time.Duration   `json:"within_ns"`
@@ -20,8 +21,8 @@ type Refusal struct {
 	Error string `json:"error"`
 }
 
-// send repeats the probe's request, and returns nil if it succeeded within p.Within. Each attempt gets a third of that
-// time, or the load's timeout if that is longer.
+// send repeats the probe's request, and returns nil if the request succeeded in time ([Probe.Within]). Each attempt
+// gets a third of that time, or the load's timeout if that is longer.
 func (p Probe) send(ctx context.Context, d Dialer, s Spec) (*Refusal, error) {
 	c, err := d.Dial(ctx, s.leaderCluster())
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 // A procScaler keeps GOMAXPROCS as low as the load allows. With more than one processor, each wake-up starts a second
 // thread that spins in search of work.
 type procScaler struct {
-	// loopOps and goroutineOps count the open-loop operations since the last step that the event loop and the worker
-	// goroutines performed.
+	// loopOps and goroutineOps count the open-loop operations that the event loop and the worker goroutines,
+	// respectively, have performed since the last call of adjustProcs.
 	loopOps, goroutineOps atomic.Int64
 	multiProc             atomic.Bool // GOMAXPROCS is above 1; goroutines then perform all operations
 
@@ -28,8 +28,8 @@ const (
 	scaleInterval      = 50 * time.Millisecond
 	scaleDownIntervals = 20 // underused intervals in a row after which GOMAXPROCS is halved
 
-	// An open loop that uses less than lightLoadCPUs is checked only every lightLoadInterval. Otherwise the checks
-	// would be a tenth of its cost.
+	// If an open loop uses less than lightLoadCPUs, the scaler samples the CPU use only every lightLoadInterval.
+	// Otherwise the sampling would be a tenth of the load's CPU cost.
 	lightLoadInterval = 250 * time.Millisecond
 	lightLoadCPUs     = 0.05
 )
@@ -59,14 +59,15 @@ func (s *procScaler) run(ctx context.Context) {
 	}
 }
 
-// step updates s.procs from the number of CPUs that the process used in the last interval.
+// adjustProcs updates s.procs from the number of CPUs that the process used in the last interval.
 func (s *procScaler) step(used float64) {
 	maxProcs := s.cpus
 	limit := 0.9
 	switch loopOps, goroutineOps := s.loopOps.Swap(0), s.goroutineOps.Swap(0); {
 	case loopOps+goroutineOps == 0: // a closed loop has no schedule to keep, and must leave CPUs to the nodes
 		maxProcs = max(s.cpus/2, s.procs)
-	case goroutineOps > loopOps: // scale up earlier, because the pacer waits behind every runnable goroutine
+	case goroutineOps > loopOps:
+		// Scale up earlier, because the goroutine that dispatches operations waits behind every runnable goroutine.
 		limit = 0.6
 	}
 	s.underusedIntervals++

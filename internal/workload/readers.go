@@ -8,12 +8,12 @@ import (
 	"brownout/internal/history"
 )
 
-// Limits of the clients for audit reads.
+// Limits on the number of clients for audit reads, which read a key before a write can hide the loss of its value.
 const (
 	minReaders        = 8 // keeps the default pool below ZooKeeper's connection limit per address
 	maxReaders        = 32
 	clientsPerReader  = 8
-	maxProgramReaders = 4 // lower, because each client program is a process
+	maxProgramReaders = 4 // applies if each client is a separate process, which is expensive
 )
 
 // A reader is a client that sends audit reads, with its own log in the history. One goroutine uses it at a time.
@@ -51,7 +51,7 @@ func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 			return c, nil
 		}
 		if err := warmUp(ctx, []Client{c}); err != nil {
-			_ = c.Close() // nothing was written through it
+			_ = c.Close() // Ignore the error: the client has not written anything.
 			return nil, fmt.Errorf("start a client for audit reads: %w", err)
 		}
 		return c, nil
@@ -59,7 +59,7 @@ func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 	return &readerPool{dial: dial, idle: make(chan *reader, limit)}
 }
 
-// dialsPrograms reports whether each client is a process.
+// clientsAreProcesses reports whether each client is a separate process that runs a client program.
 func (p *pool) dialsPrograms() bool {
 	costly, ok := p.dialer.(Costly)
 	return ok && costly.MostClients() > 0
@@ -113,7 +113,7 @@ func (r *readerPool) connectAll(ctx context.Context) error {
 // close closes the readers, which must all be idle.
 func (r *readerPool) close() {
 	for len(r.idle) > 0 {
-		_ = (<-r.idle).Close() // nothing was written through it
+		_ = (<-r.idle).Close() // Ignore the error: the client has not written anything.
 	}
 	r.size = 0
 	r.dialing = false

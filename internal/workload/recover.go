@@ -14,13 +14,14 @@ import (
 	"brownout/internal/history"
 )
 
-// lostReason is the error text of an operation that is in the plan but missing from the spool.
+// lostOpError is the error text of an operation that is in the plan but that the load generator did not record.
 const lostReason = "lost: the load generator ended before it recorded this operation"
 
-// Recover writes the history of a load whose generator was killed or ran out of disk. The spool lacks the operations in
-// flight and the last moments, whose writes may have taken effect and been read. The stream is deterministic, so every
-// planned write that was due and is not in the spool is added with an unknown outcome. That is sound, since an unknown
-// operation may also never have happened. A lost cas is recorded as a put, because its expected value is lost.
+// Recover writes the history of a load whose generator was killed or ran out of disk. The spool, the binary file of
+// recorded operations, then lacks the operations that were in flight or not yet flushed. Their writes may have taken
+// effect and been read. The stream of operations is deterministic, so Recover adds every planned write that was due and
+// is not in the spool, with an unknown outcome. That is sound, since an operation with an unknown outcome may also
+// never have happened. A lost compare-and-swap is recorded as a put, because its expected value is not known.
 func Recover(s Spec) error {
 	return convertSpool(s, s.lostOps)
 }
@@ -160,8 +161,8 @@ type spoolIndex struct {
 	lastFailedAttempt map[int64]int // index of the latest attempt of each operation that did not succeed
 }
 
-// firstUnrecordedAttempt returns the index of an operation's first attempt that may have been sent but is not in the
-// spool. It returns math.MaxInt if the operation succeeded.
+// next returns the index of the operation's first attempt that may have been sent but is not in the spool. It returns
+// math.MaxInt if the operation succeeded.
 func (k spoolIndex) firstUnrecordedAttempt(op int64) int {
 	if op/64 >= int64(len(k.attempted)) || k.attempted[op/64]&(1<<(op%64)) == 0 {
 		return 0

@@ -13,10 +13,12 @@ type Report = run.LoadData
 
 // Limits on recording the generator's own stalls.
 const (
-	minStallOpenLoop   = 10 * time.Millisecond  // shorter delays are normal for timers and garbage collection
-	minStallClosedLoop = 100 * time.Millisecond // higher, because a closed loop has no priority over the nodes
-	maxStalls          = 5000                   // beyond this number, the last recorded stall is extended
-	stallCheckInterval = 10 * time.Millisecond  // how often the generator checks for a stall
+	minStallOpenLoop = 10 * time.Millisecond // shorter delays are normal for timers and garbage collection
+	// minStallClosedLoop is higher, because a closed loop does not run with a higher scheduling priority than the
+	// nodes.
+	minStallClosedLoop = 100 * time.Millisecond
+	maxStalls          = 5000                  // beyond this number, the last recorded stall is extended
+	stallCheckInterval = 10 * time.Millisecond // how often the generator checks for a stall
 )
 
 // A Progress holds the load's metrics of the last second, for live views.
@@ -30,14 +32,14 @@ type Progress struct {
 	// Totals since the start of the load.
 
 	OK      int64 `json:"ok"`
-	Failed  int64 `json:"failed"`  // certainly not applied
-	Unknown int64 `json:"unknown"` // timed out, or otherwise without a known outcome
-	Checked int64 `json:"checked"` // seen by the online checker
+	Failed  int64 `json:"failed"`  // operations that certainly had no effect
+	Unknown int64 `json:"unknown"` // operations that timed out or have no known outcome for another reason
+	Checked int64 `json:"checked"` // operations that the online checker has processed
 
 	// Parts of the load generator's CPU time, estimated from a sample of the operations.
 
-	HistoryCPU time.Duration `json:"history_cpu_ns"` // encoding and writing the spool
-	CheckerCPU time.Duration `json:"checker_cpu_ns"` // the online checker
+	HistoryCPU time.Duration `json:"history_cpu_ns"` // time spent encoding and writing the recorded operations
+	CheckerCPU time.Duration `json:"checker_cpu_ns"` // time spent in the online checker
 }
 
 // News is an update from a running load. Exactly one field is set.
@@ -47,13 +49,15 @@ type News struct {
 	Keys      *KeyProgress `json:"keys,omitempty"`
 }
 
-// A Meter keeps the latencies of the current and the last half second.
+// A Meter counts successful operations and records latencies, for live progress reports. It keeps the data of the
+// current and the previous half second.
 type Meter struct {
 	mu      sync.Mutex
 	current window
 	last    window
 }
 
+// A latencyWindow holds the number of successful operations and the latencies of one half second.
 type window struct {
 	ok   int64
 	hist stats.Hist

@@ -60,8 +60,8 @@ func (r *retryPolicy) takeToken() bool {
 	return true
 }
 
-// pause returns the backoff after attempt id. retries is the number of retries so far. The jitter depends only on the
-// seed and id.
+// backoffAfter returns how long to wait after the failed attempt with the given id. retries is the number of retries so
+// far. The jitter depends only on the seed and id.
 func (r *retryPolicy) pause(id int64, retries int) time.Duration {
 	const maxBackoff = float64(24 * time.Hour) // keeps the doubled backoff from overflowing
 	var source rand.PCG

@@ -45,7 +45,7 @@ func (p *pool) readFromEachNode(ctx context.Context, d Dialer, keys []string) er
 			}
 			c.record(&op)
 		}
-		_ = client.Close() // nothing was written through it
+		_ = client.Close() // Ignore the error: the client has not written anything.
 	}
 	return p.rec.Flush()
 }

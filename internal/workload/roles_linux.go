@@ -24,7 +24,7 @@ func (g *Generator) AnswerRoles(leaderOf LeaderOf) {
 	g.leaderOf = leaderOf
 }
 
-// SetNodes updates [Cluster.Nodes].
+// SetNodes sends the current nodes and their roles to the load generator, whose clients get them from [Cluster.Nodes].
 func (g *Generator) SetNodes(nodes []Node) {
 	_, _, _ = g.send(controlCall{Verb: "nodes", Nodes: nodes}) // an error means that the generator has already exited
 }

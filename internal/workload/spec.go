@@ -12,12 +12,14 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// A Spec tells the load generator what to do. Times count from the run's zero.
+// A Spec is the configuration that the supervisor sends to the load generator. Its times count from the start of the
+// run's clock.
 type Spec struct {
-	Zero      int64             `json:"zero"` // raw reading of CLOCK_MONOTONIC, ns
-	Load      plan.Load         `json:"load"`
-	Seed      uint64            `json:"seed"`
-	Rate      float64           `json:"rate_per_s"` // resolved from a fraction of the calibrated maximum
+	Zero int64     `json:"zero"` // the CLOCK_MONOTONIC reading, in ns, at which the run's clock starts
+	Load plan.Load `json:"load"`
+	Seed uint64    `json:"seed"`
+	// Rate is the number of operations per second, for a load whose rate is a fraction of the calibrated maximum.
+	Rate      float64           `json:"rate_per_s"`
 	Start     time.Duration     `json:"start_ns"`
 	End       time.Duration     `json:"end_ns"`
 	Target    string            `json:"target"`            // the client protocol; see [Dialers]
@@ -35,10 +37,10 @@ type Spec struct {
 	Access *access.Access `json:"access,omitempty"`
 
 	// Replicas is set if the endpoints are proxies, and the replicas behind them speak the same protocol. The reads
-	// that check durability then go there.
+	// that check durability then go directly to the replicas.
 	Replicas *Route `json:"replicas,omitempty"`
 
-	NewAddresses bool `json:"new_addresses,omitempty"` // nodes may return with another address
+	NewAddresses bool `json:"new_addresses,omitempty"` // a node may restart with a different address
 
 	leaderOf LeaderOf      // see [Cluster.LeaderOf]; set in the load generator's process
 	nodes    func() []Node // see [Cluster.Nodes]; set in the load generator's process
@@ -51,7 +53,7 @@ type Route struct {
 	Access    *access.Access    `json:"access,omitempty"`
 }
 
-// atReplicas returns the spec for the reads that check durability. If s.Replicas is set, they bypass the proxies.
+// routedToReplicas returns the spec for the reads that check durability. If s.Replicas is set, they bypass the proxies.
 func (s Spec) atReplicas() Spec {
 	if r := s.Replicas; r != nil {
 		s.Endpoints = r.Endpoints
@@ -63,8 +65,8 @@ func (s Spec) atReplicas() Spec {
 	return s
 }
 
-// leaderCluster returns the [Cluster] for clients outside the measured load. They use the leader, whatever the load
-// prefers.
+// leaderCluster returns the [Cluster] for clients outside the measured load. These clients send to the leader,
+// regardless of the load's routing.
 func (s Spec) leaderCluster() Cluster {
 	to := s.cluster("leader")
 	to.Final = true

@@ -24,10 +24,12 @@ const (
 	HashedOps     = 100_000
 )
 
-// maxDescribeSteps bounds the work of [Describe] on a load with entries. It is enough for a day of schedule slots.
+// maxDescribeSteps bounds the work of [Describe] on a load that changes over time (one with [plan.Load.Entries]). It is
+// enough to step through the schedule of a whole day.
 const maxDescribeSteps = 6_000_000
 
-// MaxKeys bounds the table of the zipf distribution (8 bytes a key).
+// MaxKeys is the maximum number of keys of a load. It bounds the table of the zipf distribution, which takes 8 bytes
+// for each key.
 const MaxKeys = 10_000_000
 
 // MaxCompression bounds the compression ratio of values.
@@ -78,18 +80,20 @@ func Check(l plan.Load) error {
 }
 
 // A Stream is the endless sequence of a load's operations, a pure function of the load and the seed. Arrivals are a
-// Poisson process, like independent outside requests; see [shaper] for a load with entries.
+// Poisson process, like independent outside requests; see [arrivalShaper] for a load that changes over time.
 //
-// Random values come from our own helpers over [rand/v2.PCG.Uint64], and logarithms avoid fused operations, so the
-// bytes of a plan depend on neither the Go release nor the processor.
+// Random values come from this package's own helpers over [rand/v2.PCG.Uint64], and logarithms avoid fused operations,
+// so the bytes of a plan depend on neither the Go release nor the processor.
 type Stream struct {
-	load        plan.Load
-	workload    catalog.Workload
-	op          int64
-	arrivalTime int64 // time of the latest arrival, in units of 1e-9 mean gaps; enough for 9e9 operations
+	load     plan.Load
+	workload catalog.Workload
+	op       int64
+	// arrivalTime is the time of the latest arrival. Its unit is 1e-9 of the mean gap between arrivals, which is enough
+	// for 9e9 operations.
+	arrivalTime int64
 	space       keySpace
 	zipf        map[float64][]float64 // cumulative weights of the keys, unnormalized, by exponent
-	shaper      *shaper               // nil without load entries
+	shaper      *shaper               // nil if the load does not change over time
 	arrivals    *rand.Rand
 	keys        *rand.Rand
 	mix         *rand.Rand
@@ -103,7 +107,8 @@ type keySpace struct {
 	zipf, hot float64
 }
 
-// NewStream returns the stream of l and seed. It panics if [Check] rejects l. Load entries apply once l is calibrated.
+// NewStream returns the stream of operations for the load l and the seed. It panics if [Check] rejects l. The changes
+// in l.Entries apply only if l needs no calibration or has been calibrated.
 func NewStream(l plan.Load, runSeed uint64) *Stream {
 	if err := Check(l); err != nil {
 		panic(fmt.Sprintf("workload: stream of an unchecked load: %v", err))
@@ -144,9 +149,9 @@ func (s *Stream) buildZipfTable(exponent float64) {
 	s.zipf[exponent] = weights
 }
 
-// Next returns the next operation. Operations count from 1. Due is in ns since
-// the start of the load if its rate is absolute, in mean gaps if the rate is a
-// share of the maximum, and 0 in a closed loop.
+// Next returns the next operation. Operation numbers count from 1. The unit of the row's Due depends on the load. It is
+// ns since the start of the load if the rate is absolute, and the mean gap between arrivals if the rate is a share of
+// the calibrated maximum. Due is 0 in a closed loop.
 func (s *Stream) Next() plan.Row {
 	if s.shaper != nil {
 		return s.nextShaped()
@@ -190,8 +195,8 @@ func (s *Stream) row(id int64, kind, key string) plan.Row {
 	return plan.Row{Op: id, Kind: kind, Key: key, Value: req.Value, Data: string(req.Data)}
 }
 
-// nextArrival draws an exponentially distributed gap and returns the time of the next arrival, in units of 1e-9 mean
-// gaps.
+// nextArrival draws an exponentially distributed gap and returns the time of the next arrival, in units of 1e-9 of the
+// mean gap.
 func (s *Stream) nextArrival() int64 {
 	s.arrivalTime += int64(math.Round(float64(-1e9 * log(randUnit(s.arrivals)))))
 	return s.arrivalTime
@@ -230,9 +235,10 @@ func (s *Stream) drawKey(space keySpace) int {
 	return min(first+int((1-randUnit(s.keys))*float64(space.count-first)), space.count-1)
 }
 
-// Describe returns the beginning of the stream of l and seed, and a digest of its first [HashedOps] operations. It
-// lists none if they depend on the calibration or on the target's speed. It covers fewer if a load has so low a rate or
-// so many overlapping entries that they take more than [maxDescribeSteps].
+// Describe returns the first operations of the stream for l and the seed, and a digest of its first [HashedOps]
+// operations. It lists no operations if they depend on the calibration or on the target's speed. It covers fewer
+// operations if generating them takes more than [maxDescribeSteps], which happens with a very low rate or with many
+// overlapping load changes.
 func Describe(l plan.Load, runSeed uint64) plan.Ops { return DescribeFirst(l, runSeed, HashedOps) }
 
 // DescribeFirst is [Describe] for at most n operations.
@@ -283,7 +289,7 @@ func appendRow(b []byte, r plan.Row) []byte {
 // randUnit returns a random multiple of 2^-53 in (0, 1].
 func randUnit(r *rand.Rand) float64 { return float64(r.Uint64()>>11+1) * 0x1p-53 }
 
-// ln2 in two parts: ln2Hi has trailing zeros, so that k*ln2Hi is exact.
+// ln2Hi and ln2Lo add up to the natural logarithm of 2. ln2Hi has trailing zero bits, so that k*ln2Hi is exact.
 const (
 	ln2Hi = 6.93147180369123816490e-01
 	ln2Lo = 1.90821492927058770002e-10

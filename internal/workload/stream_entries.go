@@ -10,9 +10,9 @@ import (
 	"brownout/internal/plan"
 )
 
-// A shaper draws the arrivals of a load that has entries. Each slot of the schedule gets exactly its requested number
-// of operations, at uniformly random times. That is a Poisson process without the variance of its count, which is 6 %
-// in a second at 300 operations a second.
+// An arrivalShaper draws the arrival times of a load that changes over time (one with [plan.Load.Entries]). Each time
+// slot of the schedule gets exactly its requested number of operations, at uniformly random times. That is a Poisson
+// process without the variance of its count, which is 6 % in a second at 300 operations a second.
 type shaper struct {
 	schedule *plan.Schedule
 	slot     plan.Slot
@@ -20,7 +20,7 @@ type shaper struct {
 	dueTimes []time.Duration // sorted due times of the slot's operations
 	taken    int
 	layers   *rand.Rand
-	steps    int64 // slots and layers visited so far
+	steps    int64 // a measure of the work done so far: the number of slots and their layers visited
 }
 
 // advance moves on to a slot that has an operation left. It returns false if s.steps exceeds limit first.
@@ -40,7 +40,7 @@ func (s *shaper) advance(arrivals *rand.Rand, limit int64) bool {
 	return s.taken < len(s.dueTimes)
 }
 
-// firstUnrecordedAttempt returns the due time of the next operation, and leaves its slot in s.slot.
+// next returns the due time of the next operation, and sets s.slot to that operation's time slot.
 func (s *shaper) firstUnrecordedAttempt(arrivals *rand.Rand) time.Duration {
 	s.advance(arrivals, math.MaxInt64)
 	s.steps += int64(len(s.slot.Layers))
@@ -48,7 +48,8 @@ func (s *shaper) firstUnrecordedAttempt(arrivals *rand.Rand) time.Duration {
 	return s.dueTimes[s.taken-1]
 }
 
-// nextAt is [Stream.Next] for a closed loop, whose entries apply by the time of the call. Times must not decrease.
+// nextAt is [Stream.Next] for a closed loop. It applies the load changes that are active at the time now, which must
+// not decrease between calls.
 func (s *Stream) nextAt(now time.Duration) plan.Row {
 	for s.shaper != nil && s.shaper.slot.End <= now {
 		s.shaper.slot = s.shaper.schedule.Next()
@@ -56,7 +57,7 @@ func (s *Stream) nextAt(now time.Duration) plan.Row {
 	return s.Next()
 }
 
-// nextShaped is [Stream.Next] for a load with entries.
+// nextShaped is [Stream.Next] for a load that changes over time.
 func (s *Stream) nextShaped() plan.Row {
 	var due time.Duration
 	if !s.load.Closed {
@@ -93,7 +94,7 @@ func (s *Stream) nextShaped() plan.Row {
 	return row
 }
 
-// retry returns the operation that repeats row. Its value is different but has the same size.
+// retryRow returns the operation that retries row under the given id. Its value is different but has the same size.
 func (s *Stream) retry(row plan.Row, id int64) plan.Row {
 	if s.compose != nil {
 		req := history.Request{Kind: history.Kind(row.Kind), Key: row.Key, Data: history.Data(row.Data)}

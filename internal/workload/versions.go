@@ -12,7 +12,8 @@ import (
 
 const (
 	rereadInterval = 200 * time.Millisecond // minimum time between audit reads of a stale key
-	maxVersions    = 1024                   // per key; dropping a version can only make a read look stale
+	// maxVersions limits the versions kept for each key. Dropping a version can only make a current read look stale.
+	maxVersions = 1024
 )
 
 // A versionTracker tracks which writes of each key can be its latest, for a store whose reads may be stale.
@@ -27,6 +28,7 @@ type versionTracker struct {
 	keys map[string]*keyVersions
 }
 
+// keyVersions is the state of one key in a [versionTracker].
 type keyVersions struct {
 	latest   []version // every write that did not fail and that no acknowledged write has certainly replaced
 	lastAck  int64     // time of the last acknowledgement
@@ -34,6 +36,7 @@ type keyVersions struct {
 	lastRead time.Duration // time of the last read; used while the key is stale
 }
 
+// A version is one write of a key.
 type version struct {
 	value     string // "" for the absent key
 	appliedBy int64  // a time by which the write had taken effect; MaxInt64 if unknown

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A Violation is an anomaly that the online checker found. Times count from the run's zero.
+// A Violation is an anomaly that the online checker found. Its times count from the start of the run's clock.
 type Violation struct {
 	Text     string        `json:"text"`
 	Op       int64         `json:"op"`          // id of the operation that revealed the violation
