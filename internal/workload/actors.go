@@ -16,7 +16,7 @@ import (
 
 // An actorGroup tracks the goroutines that run a load's [catalog.Actor]s, which are long-lived background clients such
 // as watchers and consumers. Its methods do nothing on a nil pointer.
-type actors struct {
+type actorGroup struct {
 	stage   atomic.Int64
 	opCount atomic.Int64
 	cancel  context.CancelFunc
@@ -47,7 +47,7 @@ func (p *pool) startActors() {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	p.actors = &actors{cancel: cancel}
+	p.actors = &actorGroup{cancel: cancel}
 	for _, s := range p.sessions {
 		// Each session gets a pool with a copy of the spec, because later calls from the supervisor replace p.spec.
 		s.actors = p.actors
@@ -62,7 +62,7 @@ func (p *pool) startActors() {
 	}
 }
 
-func (a *actors) setStage(stage catalog.Stage) {
+func (a *actorGroup) setStage(stage catalog.Stage) {
 	if a != nil {
 		a.stage.Store(int64(stage))
 	}
@@ -122,7 +122,7 @@ func (p *pool) writeMarker(ctx context.Context, d Dialer, timeout time.Duration)
 }
 
 // drain waits for the actors to finish, and cancels those that are still running after timeout.
-func (a *actors) drain(ctx context.Context, timeout time.Duration) {
+func (a *actorGroup) drain(ctx context.Context, timeout time.Duration) {
 	if a == nil {
 		return
 	}
@@ -133,7 +133,7 @@ func (a *actors) drain(ctx context.Context, timeout time.Duration) {
 	a.running.Wait()
 }
 
-func (a *actors) stop() {
+func (a *actorGroup) stop() {
 	if a != nil {
 		a.cancel()
 		a.running.Wait()
@@ -149,7 +149,7 @@ type session struct {
 	// it stays the same after an operation with an unknown outcome.
 	clientNumber int
 	pool         *pool
-	actors       *actors
+	actors       *actorGroup
 	ledger       *catalog.Ledger
 
 	newClientNumber func() int

@@ -48,7 +48,7 @@ const (
 //
 // Invariant: a key's entry in auditedEpochs is the current epoch only if a read that began in this epoch has completed
 // or was given up, or the key had no value before this epoch. The entry is 0 for a key without a value.
-type audit struct {
+type lossAudit struct {
 	AuditSpec
 	writesToLeader bool            // each client sends all writes to one leader
 	versions       *versionTracker // nil unless Lagging is set
@@ -83,8 +83,8 @@ type auditSlot struct {
 // firstEpoch is the epoch before the store can have lost a write. No key needs an audit read in it.
 const firstEpoch = 1
 
-func newAudit(s Spec, final func(string) history.Request) *audit {
-	a := &audit{
+func newLossAudit(s Spec, final func(string) history.Request) *lossAudit {
+	a := &lossAudit{
 		AuditSpec: s.Audit, slots: make([]auditSlot, s.Load.PoolSize()), ackedNodes: map[string]bool{},
 		writesToLeader: len(s.Endpoints) > 1 && s.Shards <= 1 &&
 			(s.Load.Endpoints == "leader" || s.Load.Endpoints == ""),
@@ -109,14 +109,14 @@ func keyNumber(key string) int {
 }
 
 // auditedEpoch returns the key's entry in auditedEpochs, or nil for a key that is not audited.
-func (a *audit) auditedEpoch(key string) *atomic.Uint32 {
+func (a *lossAudit) auditedEpoch(key string) *atomic.Uint32 {
 	if n := keyNumber(key); n >= 0 && n < len(a.auditedEpochs) {
 		return &a.auditedEpochs[n]
 	}
 	return nil
 }
 
-func (a *audit) handleNotice(n Notice) {
+func (a *lossAudit) handleNotice(n Notice) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.faulty = n.Faulty
@@ -127,21 +127,21 @@ func (a *audit) handleNotice(n Notice) {
 }
 
 // nextEpoch starts a new epoch. The caller must hold a.mu.
-func (a *audit) nextEpoch() {
+func (a *lossAudit) nextEpoch() {
 	a.epoch.Add(1)
 	a.epochStart = time.Now()
 	clear(a.ackedNodes)
 }
 
 // recentlyFaulty reports whether a fault is active or recent enough to explain a failed operation.
-func (a *audit) recentlyFaulty() bool {
+func (a *lossAudit) recentlyFaulty() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.faulty || time.Since(a.lastNotice) < failoverWindow
 }
 
 // needsRead reports whether an operation must wait for an audit read of its key.
-func (a *audit) needsRead(kind history.Kind, key string) bool {
+func (a *lossAudit) needsRead(kind history.Kind, key string) bool {
 	epoch := a.epoch.Load()
 	if epoch == firstEpoch || kind.IsRead() {
 		return false
@@ -152,13 +152,13 @@ func (a *audit) needsRead(kind history.Kind, key string) bool {
 
 // mayNeedRead reports whether an operation may have to wait for an audit read of its key. That is also the case for a
 // write whose client has switched to another node, because [BeforeSend] may then start a new epoch.
-func (a *audit) mayNeedRead(slot int, row plan.Row) bool {
+func (a *lossAudit) mayNeedRead(slot int, row plan.Row) bool {
 	kind := history.Kind(row.Kind)
 	return (a.slots[slot].nodeChanged && !kind.IsRead()) || a.needsRead(kind, row.Key)
 }
 
 // noteWrite records that a write of key was sent in the given epoch and may have taken effect.
-func (a *audit) noteWrite(key string, epoch uint32) {
+func (a *lossAudit) noteWrite(key string, epoch uint32) {
 	if s := a.auditedEpoch(key); s != nil && (s.Load() == 0 || s.Load() > epoch) {
 		s.Store(epoch)
 	}
@@ -168,7 +168,7 @@ func (a *audit) noteWrite(key string, epoch uint32) {
 // a write in the current epoch. It does so because clients see a failover before the supervisor does, and a deposed
 // leader may acknowledge writes long after the failover. leaveNode does nothing if the current epoch is younger than
 // minEpochAge.
-func (a *audit) leaveNode(s *auditSlot, minEpochAge time.Duration) {
+func (a *lossAudit) leaveNode(s *auditSlot, minEpochAge time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if time.Since(a.epochStart) < minEpochAge {
@@ -181,7 +181,7 @@ func (a *audit) leaveNode(s *auditSlot, minEpochAge time.Duration) {
 }
 
 // noteOutcome updates the audit with the outcome of a scheduled operation.
-func (a *audit) noteOutcome(at *attempt, op *history.Op) {
+func (a *lossAudit) noteOutcome(at *attempt, op *history.Op) {
 	ok := op.Outcome == history.OK
 	a.lastOpFailed.Store(!ok)
 	a.versions.noteOutcome(op)
@@ -191,7 +191,7 @@ func (a *audit) noteOutcome(at *attempt, op *history.Op) {
 		return
 	}
 	if op.Outcome != history.Fail {
-		a.noteWrite(op.Key, at.epoch)
+		a.noteWrite(op.Key, at.auditEpoch)
 	}
 	if !a.Replicated {
 		return
@@ -227,7 +227,7 @@ func BeforeSend(ctx context.Context, node string) error {
 	if s := &a.slots[w.slot]; a.writesToLeader && s.writeNode != "" && s.writeNode != node {
 		a.leaveNode(s, 0)
 	}
-	if w.epoch != a.epoch.Load() && a.needsRead(w.req.Kind, w.req.Key) {
+	if w.auditEpoch != a.epoch.Load() && a.needsRead(w.req.Kind, w.req.Key) {
 		return errAuditFirst
 	}
 	return nil

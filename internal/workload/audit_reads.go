@@ -20,7 +20,7 @@ func (c *caller) send(a *attempt) {
 	var readTime time.Duration
 	for {
 		if !a.alreadySent {
-			a.epoch = c.audit.epoch.Load()
+			a.auditEpoch = c.audit.epoch.Load()
 		}
 		if !a.alreadySent && c.audit.needsRead(a.req.Kind, a.req.Key) {
 			began := c.clock.Now()
@@ -32,7 +32,7 @@ func (c *caller) send(a *attempt) {
 			until = a.call + c.spec.Load.Timeout + min(readTime, c.spec.Load.Timeout)
 		}
 		a.alreadySent = false
-		ctx := &deadlineContext{at: c.clock.Time(until), audit: c.audit, write: a}
+		ctx := &deadlineContext{deadline: c.clock.Time(until), audit: c.audit, write: a}
 		rep := c.clients[a.slot].Do(ctx, a.req)
 		ctx.stop()
 		if !errors.Is(rep.Err, errAuditFirst) {
@@ -62,7 +62,7 @@ func (c *caller) auditKey(a *attempt, until time.Duration) (history.Reply, bool)
 				return rep, false
 			}
 			// Do not try to read this key again in this epoch: a store that fails its reads may still serve its writes.
-			c.audit.auditedEpoch(key).Store(a.epoch)
+			c.audit.auditedEpoch(key).Store(a.auditEpoch)
 			return rep, c.clock.Now() < until
 		}
 	}
@@ -92,7 +92,7 @@ func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply
 	epoch := l.audit.epoch.Load()
 	req := l.workload.Final(key)
 	op := history.Op{Key: key, Kind: req.Kind, Phase: history.Audit, Call: int64(l.clock.Now())}
-	ctx := &deadlineContext{at: l.clock.Time(until), audit: l.audit}
+	ctx := &deadlineContext{deadline: l.clock.Time(until), audit: l.audit}
 	defer ctx.stop()
 	rep := r.Do(ctx, req)
 	op.Due = op.Call
@@ -131,20 +131,20 @@ type readAhead struct {
 	driver
 	load        *load
 	spawn       func(func()) // starts a goroutine that the load waits for
-	planned     []item       // operations taken from the driver that are not due yet
-	scanned     int          // the number of entries of plannedOps that have been scanned in this epoch
+	plannedOps  []plannedOp  // operations taken from the driver that are not due yet
+	scannedOps  int          // the number of entries of plannedOps that have been scanned in this epoch
 	epoch       uint32
 	startedKeys map[string]bool // the keys in plannedOps whose audit read was started in this epoch
 }
 
 // next returns the next planned operation, starting with those that were already taken from the driver.
-func (r *readAhead) firstUnrecordedAttempt() item {
-	if len(r.planned) == 0 {
-		return r.driver.firstUnrecordedAttempt()
+func (r *readAhead) next() plannedOp {
+	if len(r.plannedOps) == 0 {
+		return r.driver.next()
 	}
-	it := r.planned[0]
-	r.planned = r.planned[1:]
-	r.scanned = max(r.scanned-1, 0)
+	it := r.plannedOps[0]
+	r.plannedOps = r.plannedOps[1:]
+	r.scannedOps = max(r.scannedOps-1, 0)
 	delete(r.startedKeys, it.row.Key)
 	return it
 }
@@ -159,15 +159,15 @@ func (r *readAhead) startReads(ctx context.Context, n int) {
 	}
 	if epoch != r.epoch {
 		r.epoch = epoch
-		r.scanned = 0
+		r.scannedOps = 0
 		r.startedKeys = map[string]bool{}
 	}
 	ahead := min(max(minReadAhead, int(l.spec.Rate*l.spec.Load.Timeout.Seconds())), maxReadAhead)
-	for ; n > 0 && r.scanned < ahead; r.scanned++ {
-		if r.scanned == len(r.planned) {
-			r.planned = append(r.planned, r.driver.firstUnrecordedAttempt())
+	for ; n > 0 && r.scannedOps < ahead; r.scannedOps++ {
+		if r.scannedOps == len(r.plannedOps) {
+			r.plannedOps = append(r.plannedOps, r.driver.next())
 		}
-		row := r.planned[r.scanned].row
+		row := r.plannedOps[r.scannedOps].row
 		if r.startedKeys[row.Key] || !l.audit.needsRead(history.Kind(row.Kind), row.Key) ||
 			l.audit.versions.isStale(row.Key) {
 			continue
@@ -177,9 +177,9 @@ func (r *readAhead) startReads(ctx context.Context, n int) {
 			return
 		}
 		r.startedKeys[row.Key] = true
-		l.readsAhead.Add(1)
+		l.readAheadsInFlight.Add(1)
 		r.spawn(func() {
-			defer l.readsAhead.Add(-1)
+			defer l.readAheadsInFlight.Add(-1)
 			l.readKey(reader, row.Key, l.clock.Now()+l.spec.Load.Timeout)
 			l.readers.idle <- reader
 		})

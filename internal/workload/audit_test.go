@@ -38,14 +38,14 @@ func (s *crashingStore) Do(ctx context.Context, req history.Request) history.Rep
 		if ctx.Err() != nil {
 			break
 		}
-		if rep, ok := s.try(ctx, req); ok {
+		if rep, ok := s.tryServe(ctx, req); ok {
 			return rep
 		}
 	}
 	return history.Reply{Outcome: history.Fail, Err: errors.New("down")}
 }
 
-func (s *crashingStore) try(ctx context.Context, req history.Request) (history.Reply, bool) {
+func (s *crashingStore) tryServe(ctx context.Context, req history.Request) (history.Reply, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := BeforeSend(ctx, s.leader); err != nil {
@@ -73,7 +73,7 @@ func (s *crashingStore) runAfter(d time.Duration, f func()) {
 }
 
 // runAuditedLoad runs the load l for 4 s, with the events that script schedules, and returns the history.
-func runAuditedLoad(t *testing.T, l plan.Load, a AuditSpec, script func(*crashingStore, *audit)) (ops []history.Op) {
+func runAuditedLoad(t *testing.T, l plan.Load, a AuditSpec, script func(*crashingStore, *lossAudit)) (ops []history.Op) {
 	t.Helper()
 	var spool bytes.Buffer
 	s := &crashingStore{values: map[string]*string{}, leader: "n1"}
@@ -92,7 +92,7 @@ func runAuditedLoad(t *testing.T, l plan.Load, a AuditSpec, script func(*crashin
 		t.Fatal(err)
 	}
 	time.Sleep(time.Millisecond)
-	if _, err := p.finalReads(t.Context(), s, p.written.keys(), time.Minute, nil); err != nil {
+	if _, err := p.finalReads(t.Context(), s, p.writtenBitmap.keys(), time.Minute, nil); err != nil {
 		t.Fatal(err)
 	}
 	for op, err := range history.ReadSpool(bytes.NewReader(spool.Bytes()), int64(spool.Len())) {
@@ -112,10 +112,10 @@ var writeOnlyLoad = plan.Load{
 	Mix: []plan.Share{{Kind: "put", P: 0.5}, {Kind: "delete", P: 0.5}},
 }
 
-func TestAuditFindsLostWriteEvenIfItsKeyIsOverwritten(t *testing.T) {
+func TestReadBeforeWriteRevealsLostWriteEvenIfKeyIsOverwritten(t *testing.T) {
 	const crash = time.Second + time.Microsecond
-	restart := func(after time.Duration) func(*crashingStore, *audit) {
-		return func(s *crashingStore, a *audit) {
+	restart := func(after time.Duration) func(*crashingStore, *lossAudit) {
+		return func(s *crashingStore, a *lossAudit) {
 			s.runAfter(crash, func() { s.down = true })
 			// The notice arrives when writes are already waiting for the store.
 			s.runAfter(crash+100*time.Millisecond, func() { a.handleNotice(Notice{Loss: true, Faulty: true}) })
@@ -126,22 +126,22 @@ func TestAuditFindsLostWriteEvenIfItsKeyIsOverwritten(t *testing.T) {
 		name   string
 		closed bool
 		spec   AuditSpec
-		script func(*crashingStore, *audit)
+		script func(*crashingStore, *lossAudit)
 	}{
 		{name: "restart", script: restart(300 * time.Millisecond)},
 		{name: "closed loop", closed: true, script: restart(300 * time.Millisecond)},
 		{name: "restart after the timeout", script: restart(2 * time.Second)},
 		{
 			name: "failover that only clients see", spec: AuditSpec{Replicated: true},
-			script: func(s *crashingStore, a *audit) {
+			script: func(s *crashingStore, a *lossAudit) {
 				a.handleNotice(Notice{Faulty: true})
 				s.runAfter(crash, func() { s.leader = "n2" })
 			},
 		},
-		{name: "silent failover", spec: AuditSpec{EveryWrite: true}, script: func(_ *crashingStore, a *audit) {
+		{name: "silent failover", spec: AuditSpec{EveryWrite: true}, script: func(_ *crashingStore, a *lossAudit) {
 			a.handleNotice(Notice{Loss: true})
 		}},
-		{name: "stale reads", spec: AuditSpec{Lagging: true, Converge: true}, script: func(s *crashingStore, a *audit) {
+		{name: "stale reads", spec: AuditSpec{Lagging: true, Converge: true}, script: func(s *crashingStore, a *lossAudit) {
 			restart(300*time.Millisecond)(s, a)
 			// Reads are stale during the restart and during the final reads.
 			for _, from := range []time.Duration{crash / 2, 3 * time.Second} {
@@ -154,7 +154,7 @@ func TestAuditFindsLostWriteEvenIfItsKeyIsOverwritten(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := writeOnlyLoad
 				l.Closed = tt.closed
-				d := checker.Durability(runAuditedLoad(t, l, tt.spec, func(s *crashingStore, a *audit) {
+				d := checker.Durability(runAuditedLoad(t, l, tt.spec, func(s *crashingStore, a *lossAudit) {
 					tt.script(s, a)
 					if lost > 0 {
 						s.runAfter(crash, func() { s.undoLastWrite() })
@@ -168,7 +168,7 @@ func TestAuditFindsLostWriteEvenIfItsKeyIsOverwritten(t *testing.T) {
 	}
 }
 
-func TestAuditReadsDelayFewWrites(t *testing.T) {
+func TestReadingKeysAfterPossibleDataLossDelaysFewWrites(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			l := writeOnlyLoad
@@ -176,7 +176,7 @@ func TestAuditReadsDelayFewWrites(t *testing.T) {
 			l.Clients = 8
 			l.Closed = closed
 			var reads, delayed int
-			for _, op := range runAuditedLoad(t, l, AuditSpec{}, func(s *crashingStore, a *audit) {
+			for _, op := range runAuditedLoad(t, l, AuditSpec{}, func(s *crashingStore, a *lossAudit) {
 				s.runAfter(2*time.Second, func() { a.handleNotice(Notice{Loss: true}) })
 			}) {
 				if op.Phase == history.Audit {
@@ -192,7 +192,7 @@ func TestAuditReadsDelayFewWrites(t *testing.T) {
 	}
 }
 
-func TestAuditReadsDoNotOccupyLoadClients(t *testing.T) {
+func TestReadingKeysAfterPossibleDataLossDoesNotOccupyLoadClients(t *testing.T) {
 	l := writeOnlyLoad
 	l.Keys = 200
 	l.Clients = 1
@@ -200,7 +200,7 @@ func TestAuditReadsDoNotOccupyLoadClients(t *testing.T) {
 	// waited returns the total time that the writes waited for the only client, and the number of audit reads.
 	waited := func(loss bool) (sum time.Duration, reads int) {
 		synctest.Test(t, func(t *testing.T) {
-			for _, op := range runAuditedLoad(t, l, AuditSpec{}, func(s *crashingStore, a *audit) {
+			for _, op := range runAuditedLoad(t, l, AuditSpec{}, func(s *crashingStore, a *lossAudit) {
 				s.runAfter(2*time.Second, func() { a.handleNotice(Notice{Loss: loss}) })
 			}) {
 				sum += time.Duration(op.Call - op.Due)
@@ -218,11 +218,11 @@ func TestAuditReadsDoNotOccupyLoadClients(t *testing.T) {
 	}
 }
 
-func TestAnAuditReadDoesNotUseUpTheTimeoutOfItsWrite(t *testing.T) {
+func TestReadBeforeWriteDoesNotUseUpTheWriteTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := writeOnlyLoad
 		l.Closed = true
-		for _, op := range runAuditedLoad(t, l, AuditSpec{EveryWrite: true}, func(s *crashingStore, a *audit) {
+		for _, op := range runAuditedLoad(t, l, AuditSpec{EveryWrite: true}, func(s *crashingStore, a *lossAudit) {
 			s.extraLatency = l.Timeout * 2 / 3
 			a.handleNotice(Notice{Loss: true})
 		}) {

@@ -10,15 +10,15 @@ import (
 
 // An attempt is one request that a client sends for an operation. An operation that is retried has several attempts.
 type attempt struct {
-	item
+	plannedOp
 	slot int // the index of the attempt's client in the pool
 	req  history.Request
 	// call and ret are the times at which the request was sent and at which the attempt ended.
-	call, ret   time.Duration
-	rep         history.Reply
-	epoch       uint32 // the epoch of the [lossAudit] when the request was sent
-	streak      int    // the number that [successStreak.begin] returned for the request
-	alreadySent bool   // the event loop has already sent some or all of the request
+	call, ret    time.Duration
+	rep          history.Reply
+	auditEpoch   uint32 // the epoch of the [lossAudit] when the request was sent
+	streakNumber int    // the number that [successStreak.begin] returned for the request
+	alreadySent  bool   // the event loop has already sent some or all of the request
 }
 
 // A caller turns planned operations into requests, and records their replies in the history.
@@ -31,17 +31,17 @@ type caller struct {
 // A job is an operation of an open loop together with the slot of the client that performs it.
 type job struct {
 	slot int
-	item
+	plannedOp
 }
 
 // assignToWorker passes a job to an idle goroutine, or starts a new goroutine for it. The number of goroutines is the
 // highest number of clients that were ever busy at once, so a large pool costs little until it is needed.
-func (l *load) assign(slot int, it item) {
+func (l *load) assignToWorker(slot int, it plannedOp) {
 	globalScaler.goroutineOps.Add(1)
 	select {
 	case l.jobs <- job{slot, it}:
 	default:
-		l.spawn(job{slot, it})
+		l.spawnWorker(job{slot, it})
 	}
 }
 
@@ -51,14 +51,14 @@ func (l *load) runJobs(ctx context.Context, first job) {
 	c := &caller{load: l}
 	a := new(attempt)
 	for j, more := first, true; more; j, more = <-l.jobs {
-		for it, queued := j.item, true; queued; it, queued = l.queue.release(j.slot, l.clock.Now()) {
+		for it, queued := j.plannedOp, true; queued; it, queued = l.queue.release(j.slot, l.clock.Now()) {
 			a.slot = j.slot
 			c.do(ctx, a, it)
 		}
 	}
 }
 
-func (c *caller) do(ctx context.Context, a *attempt, it item) {
+func (c *caller) do(ctx context.Context, a *attempt, it plannedOp) {
 	if it.resumed != nil {
 		*a = *it.resumed
 	} else {
@@ -69,12 +69,12 @@ func (c *caller) do(ctx context.Context, a *attempt, it item) {
 		}
 		c.begin(a)
 	}
-	c.recordLateness(a.item, a.call)
+	c.recordLateness(a.plannedOp, a.call)
 	c.sendWithRetries(ctx, a)
 }
 
-// closedLoop runs one client of a closed loop until the load ends.
-func (l *load) closedLoop(ctx context.Context, slot int) {
+// runClosedLoopClient runs one client of a closed loop until the load ends.
+func (l *load) runClosedLoopClient(ctx context.Context, slot int) {
 	c := &caller{load: l}
 	a := &attempt{slot: slot}
 	if sleepUntil(ctx, c.clock.Time(c.spec.Start)) != nil {
@@ -86,7 +86,7 @@ func (l *load) closedLoop(ctx context.Context, slot int) {
 		if !more {
 			return
 		}
-		c.prepare(a, item{row: row})
+		c.prepare(a, plannedOp{row: row})
 		c.begin(a)
 		a.due = a.call
 		c.sendWithRetries(ctx, a)
@@ -98,12 +98,12 @@ func (l *load) closedLoop(ctx context.Context, slot int) {
 const mismatchInterval = 16
 
 // prepare builds the request of a planned operation in a.
-func (c *caller) prepare(a *attempt, it item) {
+func (c *caller) prepare(a *attempt, it plannedOp) {
 	kind := history.Kind(it.row.Kind)
 	if it.paddedValue == "" && it.row.Value != "" {
 		it.paddedValue = c.spec.padding().OnWire(kind, it.row.Value)
 	}
-	a.item = it
+	a.plannedOp = it
 	a.req = history.Request{Kind: kind, Key: it.row.Key, Value: it.paddedValue, Data: history.Data(it.row.Data)}
 	if kind == history.CAS {
 		var found bool
@@ -134,7 +134,7 @@ func (c *caller) begin(a *attempt) {
 	a.alreadySent = false
 	c.audit.versions.begin(a.req.Key, a.row.Value)
 	a.call = c.clock.Now()
-	a.streak = c.streak.begin(a.call, !a.req.Kind.IsRead())
+	a.streakNumber = c.streak.begin(a.call, !a.req.Kind.IsRead())
 }
 
 // end stores the reply and the return time of an attempt.
@@ -157,14 +157,14 @@ func (c *caller) sendWithRetries(ctx context.Context, a *attempt) {
 			c.queue.countDeniedRetry(a.ret)
 			return
 		}
-		if sleepUntil(ctx, c.clock.Time(a.ret+c.retry.pause(a.row.Op, retries))) != nil {
+		if sleepUntil(ctx, c.clock.Time(a.ret+c.retry.backoffAfter(a.row.Op, retries))) != nil {
 			return
 		}
-		if c.spec.Load.Closed && !c.runsAt(c.clock.Now()) {
+		if c.spec.Load.Closed && !c.isRunningAt(c.clock.Now()) {
 			return
 		}
 		c.retries.Add(1)
-		c.prepare(a, item{row: c.stream.retry(a.row, a.row.Op+history.Again), due: a.due})
+		c.prepare(a, plannedOp{row: c.stream.retryRow(a.row, a.row.Op+history.Again), due: a.due})
 		c.begin(a)
 	}
 }
@@ -218,7 +218,7 @@ func (c *caller) record(a *attempt) {
 		c.noteWrite(a.req, op.Outcome)
 	}
 	c.audit.noteOutcome(a, op)
-	c.streak.end(a.streak, a.call, !a.req.Kind.IsRead(), op.Served())
+	c.streak.end(a.streakNumber, a.call, !a.req.Kind.IsRead(), op.Served())
 	switch {
 	case op.Aborted():
 	case op.Outcome == history.OK:

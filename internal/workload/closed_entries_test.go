@@ -13,7 +13,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestClosedLoopAppliesLoadEntriesByCallTime(t *testing.T) {
+func TestClosedLoopAppliesScheduledMixChangeAtCallTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Closed = true
@@ -27,7 +27,7 @@ func TestClosedLoopAppliesLoadEntriesByCallTime(t *testing.T) {
 			Zero: clock.Raw(), Load: l, End: 3 * time.Second, Endpoints: []Endpoint{{}},
 			Spool: filepath.Join(dir, "spool"), History: filepath.Join(dir, "history"),
 		}
-		s := &store{before: func(int, history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(30 * time.Millisecond)
 			return history.Reply{}, false
 		}}

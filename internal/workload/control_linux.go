@@ -47,7 +47,7 @@ type controlReply struct {
 
 // sentinelCodes assigns a code to each error that callers in the supervisor can match with [errors.Is]. More specific
 // errors come first.
-var sentinels = []struct {
+var sentinelCodes = []struct {
 	code string
 	err  error
 }{{"preload", ErrPreload}, {"none_succeeded", ErrNoneSucceeded}, {"not_running", ErrNotRunning}}
@@ -55,7 +55,7 @@ var sentinels = []struct {
 // setError stores err and its sentinel code in the reply.
 func (a *controlReply) setError(err error) {
 	a.Error = err.Error()
-	for _, s := range sentinels {
+	for _, s := range sentinelCodes {
 		if errors.Is(err, s.err) {
 			a.Code = s.code
 			return
@@ -66,7 +66,7 @@ func (a *controlReply) setError(err error) {
 // err returns the error of a failed reply. It matches the same sentinel as the original error.
 func (a *controlReply) err() error {
 	e := &remoteError{message: a.Error}
-	for _, s := range sentinels {
+	for _, s := range sentinelCodes {
 		if s.code == a.Code {
 			e.sentinel = s.err
 		}

@@ -9,11 +9,11 @@ import (
 // A deadlineContext is the context of one operation. It starts a timer only when a client calls Done or Err, because
 // most requests rely on their socket's deadline and end with a reply.
 type deadlineContext struct {
-	at       time.Time
+	deadline time.Time
 	timerCtx atomic.Pointer[timedContext]
 
-	audit *audit   // set if the operation is a scheduled write, or the read that precedes such a write
-	write *attempt // set for a scheduled write; used by [BeforeSend]
+	audit *lossAudit // set if the operation is a scheduled write, or the read that precedes such a write
+	write *attempt   // set for a scheduled write; used by [BeforeSend]
 }
 
 type timedContext struct {
@@ -28,9 +28,9 @@ func Cancellable(ctx context.Context) bool {
 	return !deadlineOnly && ctx.Done() != nil
 }
 
-func (d *deadlineContext) Deadline() (time.Time, bool) { return d.at, true }
-func (d *deadlineContext) Done() <-chan struct{}       { return d.startTimer().Done() }
-func (d *deadlineContext) Err() error                  { return d.startTimer().Err() }
+func (d *deadlineContext) Deadline() (time.Time, bool) { return d.deadline, true }
+func (d *deadlineContext) Done() <-chan struct{}       { return d.start().Done() }
+func (d *deadlineContext) Err() error                  { return d.start().Err() }
 
 // Value forwards to the timer's context, so that derived contexts can attach to the timer without a goroutine.
 func (d *deadlineContext) Value(key any) any {
@@ -41,9 +41,9 @@ func (d *deadlineContext) Value(key any) any {
 }
 
 // start starts the deadline timer unless it is already running, and returns the context that the timer cancels.
-func (d *deadlineContext) startTimer() context.Context {
+func (d *deadlineContext) start() context.Context {
 	if d.timerCtx.Load() == nil {
-		ctx, cancel := context.WithDeadline(context.Background(), d.at)
+		ctx, cancel := context.WithDeadline(context.Background(), d.deadline)
 		if !d.timerCtx.CompareAndSwap(nil, &timedContext{ctx, cancel}) {
 			cancel()
 		}

@@ -14,7 +14,7 @@ import (
 const maxQueueSize = 64 << 10
 
 // A plannedOp is a planned operation that has not been sent yet.
-type item struct {
+type plannedOp struct {
 	row           plan.Row
 	due           time.Duration
 	dispatchDelay time.Duration // how long after its due time the operation was dispatched
@@ -29,24 +29,24 @@ type item struct {
 // mu guards the fields below it. No operation waits while a client is idle, unless its shard has used up its share.
 // busyClients mirrors the number of clients that are not in freeSlots, for readers without the lock.
 type dispatcher struct {
-	busy         atomic.Int64  // number of busy clients
+	busyClients  atomic.Int64  // number of busy clients
 	clientNeeded chan struct{} // signals that an operation was queued for lack of a client
 
 	mu                 sync.Mutex
-	free               []int
+	freeSlots          []int
 	size               int // current number of clients
 	maxPerShard        int // maximum number of clients that one shard may occupy
 	shards             []shardQueue
 	shardOf            []int // the shard of each client's operation, indexed by slot
-	waiting            int   // number of operations in all queues
+	queuedOps          int   // number of operations in all queues
 	dropped, maxQueued int64
 	usage              poolUsage
 }
 
 // A shardQueue is the state of one shard in a [dispatcher].
 type shardQueue struct {
-	busy  int // number of clients that work for this shard
-	queue []item
+	busyClients int // number of clients that work for this shard
+	queue       []plannedOp
 }
 
 // newDispatcher returns a dispatcher with the given number of free clients. [dispatcher.add] can add more, up to a
@@ -58,26 +58,26 @@ func newDispatcher(clients, limit, shards int) *dispatcher {
 		usage: poolUsage{clients: int64(limit), PoolData: run.PoolData{Step: int64(usageStep)}},
 	}
 	for slot := range clients {
-		d.free = append(d.free, slot)
+		d.freeSlots = append(d.freeSlots, slot)
 	}
 	return d
 }
 
 // offer returns the slot of a free client for an operation. If no client is available, it queues or drops the operation
 // and free is false.
-func (d *dispatcher) offer(it item, shard int, now time.Duration) (slot int, free bool) {
+func (d *dispatcher) offer(it plannedOp, shard int, now time.Duration) (slot int, free bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := &d.shards[shard]
-	free = len(d.free) > 0 && s.busy < d.maxPerShard
+	free = len(d.freeSlots) > 0 && s.busyClients < d.maxPerShard
 	switch {
 	case free:
 		slot = d.takeFree(shard)
 	case len(s.queue) < maxQueueSize/len(d.shards):
 		it.paddedValue = "" // saves memory: a full queue of padded values would be large
 		s.queue = append(s.queue, it)
-		d.waiting++
-		d.maxQueued = max(d.maxQueued, int64(d.waiting))
+		d.queuedOps++
+		d.maxQueued = max(d.maxQueued, int64(d.queuedOps))
 		select {
 		case d.clientNeeded <- struct{}{}:
 		default:
@@ -90,24 +90,24 @@ func (d *dispatcher) offer(it item, shard int, now time.Duration) (slot int, fre
 }
 
 func (d *dispatcher) takeFree(shard int) (slot int) {
-	slot = d.free[0]
-	d.free = d.free[1:]
-	d.shards[shard].busy++
+	slot = d.freeSlots[0]
+	d.freeSlots = d.freeSlots[1:]
+	d.shards[shard].busyClients++
 	d.shardOf[slot] = shard
 	return slot
 }
 
 // release is called when a client has finished an operation. It returns the client's next operation from the queue, or
 // marks the client as free.
-func (d *dispatcher) release(slot int, now time.Duration) (it item, queued bool) {
+func (d *dispatcher) release(slot int, now time.Duration) (it plannedOp, queued bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.shards[d.shardOf[slot]].busy--
+	d.shards[d.shardOf[slot]].busyClients--
 	return d.dequeueFor(slot, now)
 }
 
 // add registers a new client, and then behaves like [dispatcher.release].
-func (d *dispatcher) add(slot int, now time.Duration) (it item, queued bool) {
+func (d *dispatcher) add(slot int, now time.Duration) (it plannedOp, queued bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.size++
@@ -115,19 +115,19 @@ func (d *dispatcher) add(slot int, now time.Duration) (it item, queued bool) {
 }
 
 // dequeueFor takes the next queued operation for a client, or marks the client as free. The caller must hold d.mu.
-func (d *dispatcher) dequeueFor(slot int, now time.Duration) (it item, queued bool) {
+func (d *dispatcher) dequeueFor(slot int, now time.Duration) (it plannedOp, queued bool) {
 	defer d.recordUsage(now)
 	shard := d.nextShard()
 	if shard < 0 {
-		d.free = append(d.free, slot)
+		d.freeSlots = append(d.freeSlots, slot)
 		return it, false
 	}
 	s := &d.shards[shard]
 	it = s.queue[0]
 	s.queue = s.queue[1:]
-	s.busy++
+	s.busyClients++
 	d.shardOf[slot] = shard
-	d.waiting--
+	d.queuedOps--
 	return it, true
 }
 
@@ -135,9 +135,9 @@ func (d *dispatcher) dequeueFor(slot int, now time.Duration) (it item, queued bo
 // occupy fewer than maxPerShard clients.
 func (d *dispatcher) nextShard() int {
 	next := -1
-	for i := 0; i < len(d.shards) && d.waiting > 0; i++ {
+	for i := 0; i < len(d.shards) && d.queuedOps > 0; i++ {
 		s := &d.shards[i]
-		if len(s.queue) > 0 && s.busy < d.maxPerShard && (next < 0 || s.queue[0].due < d.shards[next].queue[0].due) {
+		if len(s.queue) > 0 && s.busyClients < d.maxPerShard && (next < 0 || s.queue[0].due < d.shards[next].queue[0].due) {
 			next = i
 		}
 	}
@@ -152,15 +152,15 @@ func (d *dispatcher) needsClient() bool {
 }
 
 func (d *dispatcher) recordUsage(now time.Duration) {
-	busy := int64(d.size - len(d.free))
-	d.busy.Store(busy)
-	d.usage.set(now, busy, int64(d.waiting))
+	busy := int64(d.size - len(d.freeSlots))
+	d.busyClients.Store(busy)
+	d.usage.set(now, busy, int64(d.queuedOps))
 }
 
 func (d *dispatcher) queueLength() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return int64(d.waiting)
+	return int64(d.queuedOps)
 }
 
 // countDeniedRetry counts a retry that the retry budget did not allow.
@@ -184,7 +184,7 @@ type poolUsage struct {
 	clients int64
 	// recordedUntil is the time in ns up to which usage is recorded. busy and queued are the numbers of busy clients
 	// and queued operations at that time.
-	at, busy, queued int64
+	recordedUntil, busy, queued int64
 }
 
 // set records the numbers of busy clients and queued operations from now on.
@@ -199,7 +199,7 @@ func (u *poolUsage) set(now time.Duration, busy, queued int64) {
 // advance extends the latest counts until now, and returns the index of the current step.
 func (u *poolUsage) advance(now time.Duration) int {
 	for {
-		i := int(u.at / u.Step)
+		i := int(u.recordedUntil / u.Step)
 		if i == maxUsageSteps {
 			u.coarsen()
 			continue
@@ -210,15 +210,15 @@ func (u *poolUsage) advance(now time.Duration) int {
 			u.FullFor = append(u.FullFor, 0)
 			u.DeniedIn = append(u.DeniedIn, 0)
 		}
-		if u.at >= int64(now) {
+		if u.recordedUntil >= int64(now) {
 			return i
 		}
 		until := min(int64(now), int64(i+1)*u.Step)
 		if u.busy == u.clients {
-			u.Full += until - u.at
-			u.FullFor[i] += until - u.at
+			u.Full += until - u.recordedUntil
+			u.FullFor[i] += until - u.recordedUntil
 		}
-		u.at = until
+		u.recordedUntil = until
 	}
 }
 

@@ -55,7 +55,7 @@ func (w keyBitmap) keys() (keys []string) {
 // noteWrite records the keys of a write, so that the final reads include them.
 func (p *pool) noteWrite(req history.Request, outcome history.Outcome) {
 	if p.workload.Writes == nil {
-		p.written.add(req.Key)
+		p.writtenBitmap.add(req.Key)
 		return
 	}
 	for _, key := range p.workload.Writes(req) {
@@ -72,7 +72,7 @@ func (p *pool) writtenKeys() (keys []string) {
 		keys = append(keys, key.(string))
 	}
 	slices.Sort(keys)
-	return append(keys, p.written.keys()...)
+	return append(keys, p.writtenBitmap.keys()...)
 }
 
 func keyName(n int) string { return "k" + strconv.Itoa(n) }
@@ -113,7 +113,7 @@ func (p *pool) readKeys(
 	pass := keyPass{
 		phase: "final", keys: len(keys), clients: min(max(minFinalReaders, len(keys)/keysPerFinalReader),
 			maxPassClients),
-		idleTimeout: timeout, notify: notify, atReplicas: true,
+		idleTimeout: timeout, notify: notify, bypassProxy: true,
 	}
 	if p.singleFinalReader {
 		pass.clients = 1

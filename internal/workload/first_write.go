@@ -37,8 +37,8 @@ type firstWriter struct {
 
 // sendFirstWrite sends a test write and reads it back, and retries both until timeout. It does not verify the value,
 // which is left to the consistency checks.
-func (p *pool) firstWrite(ctx context.Context, timeout time.Duration) (out FirstWrite, err error) {
-	write, key := p.firstRequest()
+func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out FirstWrite, err error) {
+	write, key := p.firstWriteRequest()
 	// A scenario whose load begins with an idle period may erase the disks in that period, which would lose a message
 	// that is recorded here.
 	beginsIdle := slices.ContainsFunc(p.spec.Load.Entries,
@@ -65,7 +65,7 @@ func (p *pool) firstWrite(ctx context.Context, timeout time.Duration) (out First
 	var ok bool
 	switch {
 	case p.workload.First != nil:
-		ok = p.firstExchange(limited, w)
+		ok = p.sendFirstMessage(limited, w)
 	case p.spec.Replicas != nil:
 		ok = p.writeThroughProxy(limited, w, write, p.workload.Final(key))
 		out.AtReplicas = p.bypassProxy
@@ -83,13 +83,13 @@ func (p *pool) firstWrite(ctx context.Context, timeout time.Duration) (out First
 // writeThroughProxy writes and reads back through a proxy. If the replicas return the same result, later audit reads go
 // directly to the replicas.
 func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, read history.Request) bool {
-	readers := p.newReaderPool(func() Cluster { return p.spec.atReplicas().leaderCluster() })
+	readers := p.newReaderPool(func() Cluster { return p.spec.routedToReplicas().leaderCluster() })
 	var replica *reader
 	if readers.connectAll(ctx) == nil { // the replicas may not speak the clients' protocol
 		replica = <-readers.idle
 		// Put the reader back at once. The load has not started, so no other goroutine can take it.
 		readers.idle <- replica
-		if !p.dialsPrograms() { // a client program was already warmed up when it was dialed
+		if !p.clientsAreProcesses() { // a client program was already warmed up when it was dialed
 			_ = warmUp(ctx, []Client{replica.Client}) // if the client is not ready, its read fails
 		}
 	}
@@ -111,7 +111,7 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 		direct = replica.Do(once, read)
 	}
 	after, ok := w.sendUntilOK(ctx, read)
-	p.bypassProxy = sameReply(direct, after) && !sameReply(before, after)
+	p.bypassProxy = isSameReadResult(direct, after) && !isSameReadResult(before, after)
 	if p.bypassProxy {
 		p.readers = readers
 	}
@@ -121,7 +121,7 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 // sendFirstMessage sends the test write of a workload without final reads, and reports whether it succeeded. Each
 // message that the store may have accepted is added to the history, since the load's consumers will receive it. The
 // recorded times come from a counter, as in [pool.preload].
-func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
+func (p *pool) sendFirstMessage(ctx context.Context, w *firstWriter) bool {
 	log := p.rec.Log()
 	tick := -int64(time.Second)
 	id := int64(history.Preloaded)
@@ -157,7 +157,7 @@ func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 
 // firstWriteRequest returns a write like those of the load, and a key that it writes. The key is "" if the load does
 // not write, or has no read that would show a write.
-func (p *pool) firstRequest() (write history.Request, key string) {
+func (p *pool) firstWriteRequest() (write history.Request, key string) {
 	if p.workload.Final == nil || !p.spec.Load.Source().Keyed {
 		return write, ""
 	}
@@ -222,8 +222,8 @@ func (w *firstWriter) mostFrequentError() *Refusal {
 	return &best
 }
 
-// sameReply reports whether two reads succeeded with the same result.
-func sameReply(a, b history.Reply) bool {
+// isSameReadResult reports whether two reads succeeded with the same result.
+func isSameReadResult(a, b history.Reply) bool {
 	sameValue := a.Found == b.Found || (a.Found != nil && b.Found != nil && *a.Found == *b.Found)
 	return a.Outcome == history.OK && b.Outcome == history.OK && sameValue && (a.Found != nil || a.Data == b.Data)
 }

@@ -25,9 +25,9 @@ func (p proxiedStore) Dial(ctx context.Context, to Cluster) (Client, error) {
 	return p.proxy.Dial(ctx, to)
 }
 
-func TestFirstWrite(t *testing.T) {
+func TestInitialWriteReportsRefusalAndWhetherReplicaHasTheData(t *testing.T) {
 	refusing := func(until int) *store {
-		return &store{before: func(n int, req history.Request) (history.Reply, bool) {
+		return &store{intercept: func(n int, req history.Request) (history.Reply, bool) {
 			why := "read-only"
 			if n == 2 {
 				why = "starting"
@@ -60,7 +60,7 @@ func TestFirstWrite(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer p.close()
-			got, err := p.firstWrite(t.Context(), 10*time.Second)
+			got, err := p.sendFirstWrite(t.Context(), 10*time.Second)
 			refusal := ""
 			if got.Refusal != nil {
 				refusal = got.Refusal.Error
@@ -72,7 +72,7 @@ func TestFirstWrite(t *testing.T) {
 	}
 }
 
-func TestFirstWriteOfAWorkloadWithActors(t *testing.T) {
+func TestInitialWriteOfStreamQueueAndLeaseRetriesAndRecordsMessages(t *testing.T) {
 	for _, tt := range []struct {
 		kind     string
 		sent     []history.Kind
@@ -84,7 +84,7 @@ func TestFirstWriteOfAWorkloadWithActors(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var sent []history.Kind
-			s := &store{before: func(n int, req history.Request) (history.Reply, bool) {
+			s := &store{intercept: func(n int, req history.Request) (history.Reply, bool) {
 				if n > 2 {
 					sent = append(sent, req.Kind)
 					return history.Reply{Outcome: history.OK}, true
@@ -99,7 +99,7 @@ func TestFirstWriteOfAWorkloadWithActors(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer p.close()
-			if got, err := p.firstWrite(t.Context(), time.Minute); err != nil || got.Refusal != nil {
+			if got, err := p.sendFirstWrite(t.Context(), time.Minute); err != nil || got.Refusal != nil {
 				t.Fatalf("%s: %+v, %v", tt.kind, got.Refusal, err)
 			}
 			values := map[string]bool{}

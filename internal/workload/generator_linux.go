@@ -195,8 +195,8 @@ func (g *Generator) send(c controlCall) (int64, chan controlReply, error) {
 	return c.ID, ch, nil
 }
 
-// await waits for the reply to a call.
-func (g *Generator) await(ctx context.Context, id int64, ch chan controlReply) (controlReply, error) {
+// awaitReply waits for the reply to a call.
+func (g *Generator) awaitReply(ctx context.Context, id int64, ch chan controlReply) (controlReply, error) {
 	select {
 	case a, ok := <-ch:
 		switch {
@@ -219,7 +219,7 @@ func (g *Generator) roundTrip(ctx context.Context, c controlCall) (controlReply,
 	if err != nil {
 		return controlReply{}, err
 	}
-	return g.await(ctx, id, ch)
+	return g.awaitReply(ctx, id, ch)
 }
 
 // callWithTimeout sends a call and waits at most d for the reply, in case the process hangs.
@@ -334,7 +334,7 @@ func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 	g.hangTimer = hangTimer
 	g.mu.Unlock()
 	defer context.AfterFunc(ctx, g.Stop)()
-	a, err := g.await(runCtx, id, ch)
+	a, err := g.awaitReply(runCtx, id, ch)
 	g.mu.Lock()
 	g.runCallID = 0
 	g.hangTimer = nil

@@ -30,8 +30,8 @@ func (l *load) shardOf(key string) int {
 // growPool adds clients to the pool, one at a time, while operations wait for a client. It returns when ctx ends or the
 // pool has reached limit. A client program gets work only after it has started, and a pause follows each start, so that
 // the starts do not starve the nodes of CPU time.
-func (l *load) grow(ctx context.Context, limit int) {
-	programs := l.dialsPrograms()
+func (l *load) growPool(ctx context.Context, limit int) {
+	programs := l.clientsAreProcesses()
 	for l.size < limit && ctx.Err() == nil {
 		if !l.queue.needsClient() {
 			select {
@@ -53,7 +53,7 @@ func (l *load) grow(ctx context.Context, limit int) {
 		}
 		slot := l.addClient(c, l.newClientNumber())
 		if it, queued := l.queue.add(slot, l.clock.Now()); queued {
-			l.spawn(job{slot, it})
+			l.spawnWorker(job{slot, it})
 		}
 		if programs && sleepUntil(ctx, time.Now().Add(startPauseFactor*time.Since(began))) != nil {
 			return

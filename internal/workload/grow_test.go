@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestPoolGrowsToItsLimitWhileOperationsAreQueued(t *testing.T) {
+func TestClientPoolGrowsToItsLimitWhileOperationsAreQueued(t *testing.T) {
 	const clients, limit = 2, 6
 	for due, want := range map[int]int{2: clients, 5: 5, 20: limit} {
 		synctest.Test(t, func(t *testing.T) {
@@ -19,10 +19,10 @@ func TestPoolGrowsToItsLimitWhileOperationsAreQueued(t *testing.T) {
 				t.Fatal(err)
 			}
 			started := 0
-			l := &load{pool: p, queue: newDispatcher(clients, limit, 1), spawn: func(job) { started++ }}
-			go l.grow(t.Context(), limit)
+			l := &load{pool: p, queue: newDispatcher(clients, limit, 1), spawnWorker: func(job) { started++ }}
+			go l.growPool(t.Context(), limit)
 			for range due {
-				l.queue.offer(item{}, 0, 0)
+				l.queue.offer(plannedOp{}, 0, 0)
 			}
 			synctest.Wait()
 			if p.size != want || started != want-clients {
@@ -37,7 +37,7 @@ func TestDispatcherLimitsClientsUsedByUnresponsiveShard(t *testing.T) {
 	const dead, healthy = 0, 1
 	d := newDispatcher(4, 4, 2)
 	for i := range 10 {
-		if _, free := d.offer(item{}, dead, 0); free != (i < 2) {
+		if _, free := d.offer(plannedOp{}, dead, 0); free != (i < 2) {
 			t.Fatalf("operation %d of the dead shard got a client: %t", i, free)
 		}
 	}
@@ -45,7 +45,7 @@ func TestDispatcherLimitsClientsUsedByUnresponsiveShard(t *testing.T) {
 		t.Error("the pool would grow for a shard that has its share")
 	}
 	for range 3 {
-		slot, free := d.offer(item{}, healthy, 0)
+		slot, free := d.offer(plannedOp{}, healthy, 0)
 		if !free {
 			t.Fatal("an operation of the healthy shard waits")
 		}

@@ -21,21 +21,21 @@ const (
 // A successStreak tracks a series of consecutive requests, to detect when a store has recovered. The series starts
 // again when one request fails, and the store counts as healthy when all requests have succeeded. Simply counting
 // successes would miss a shard or a node that hangs while the others reply.
-type streak struct {
+type successStreak struct {
 	tracking atomic.Bool // if false, begin and end return without taking the lock
 
-	mu        sync.Mutex
-	since     time.Duration
-	number    int           // identifies the current streak; counts from 1
-	firstCall time.Duration // call time of the streak's first request; 0 until there is one
-	writes    int
-	pending   int
-	health    Health
+	mu              sync.Mutex
+	since           time.Duration
+	number          int           // identifies the current streak; counts from 1
+	firstCall       time.Duration // call time of the streak's first request; 0 until there is one
+	writes          int
+	pendingRequests int
+	health          Health
 }
 
 // healthSince returns the store's health for the requests sent after since. Tracking starts with the first call that
 // has a new value of since.
-func (s *streak) healthSince(since, now time.Duration) Health {
+func (s *successStreak) healthSince(since, now time.Duration) Health {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if since != s.since || s.number == 0 {
@@ -43,26 +43,26 @@ func (s *streak) healthSince(since, now time.Duration) Health {
 		s.health = Health{}
 		s.restart()
 	}
-	s.health.Steady = s.isComplete(now) && s.pending == 0
+	s.health.Steady = s.isComplete(now) && s.pendingRequests == 0
 	s.health.Served = s.health.Served || s.health.Steady
 	s.tracking.Store(!s.health.Steady)
 	return s.health
 }
 
-func (s *streak) restart() {
+func (s *successStreak) restart() {
 	s.number++
 	s.firstCall = 0
 	s.writes = 0
-	s.pending = 0
+	s.pendingRequests = 0
 }
 
-func (s *streak) isComplete(now time.Duration) bool {
+func (s *successStreak) isComplete(now time.Duration) bool {
 	return s.writes == streakWrites || (s.firstCall != 0 && now-s.firstCall >= streakDuration)
 }
 
 // begin registers a request that is about to be sent. It returns the number of the request's streak, or 0 if it belongs
 // to none.
-func (s *streak) begin(call time.Duration, write bool) int {
+func (s *successStreak) begin(call time.Duration, write bool) int {
 	if !s.tracking.Load() {
 		return 0
 	}
@@ -77,12 +77,12 @@ func (s *streak) begin(call time.Duration, write bool) int {
 	if write {
 		s.writes++
 	}
-	s.pending++
+	s.pendingRequests++
 	return s.number
 }
 
 // end records the outcome of a request. number is the result of begin.
-func (s *streak) end(number int, call time.Duration, write, served bool) {
+func (s *successStreak) end(number int, call time.Duration, write, served bool) {
 	if !s.tracking.Load() {
 		return
 	}
@@ -92,7 +92,7 @@ func (s *streak) end(number int, call time.Duration, write, served bool) {
 	switch {
 	case number != s.number:
 	case served:
-		s.pending--
+		s.pendingRequests--
 	default:
 		s.restart()
 	}

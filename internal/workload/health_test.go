@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestStreakReportsStoreHealth(t *testing.T) {
+func TestStoreIsHealthyOnlyAfterConsecutiveSuccessfulRequests(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		requests string // one letter each: w and r are successful writes and reads, f fails, h hangs
@@ -23,7 +23,7 @@ func TestStreakReportsStoreHealth(t *testing.T) {
 		{"a read-only load", "rrr", 300 * time.Millisecond, Health{Served: true, Steady: true}},
 		{"an outage", "ffff", time.Second, Health{}},
 	} {
-		var s streak
+		var s successStreak
 		const since = time.Second
 		earlier := s.begin(since/2, true)
 		s.healthSince(since, since)

@@ -43,20 +43,20 @@ type pool struct {
 	readers          *readerPool
 	nextClientNumber atomic.Int64 // the next unused client number
 	maxOpID          atomic.Int64 // highest operation number so far
-	end              atomic.Int64 // end time of the running load, as a time.Duration; 0 if none runs
+	endTime          atomic.Int64 // end time of the running load, as a time.Duration; 0 if none runs
 	endedAt          atomic.Int64 // the end time at which the load stopped; 0 until it has reached that time
 	rec              *history.Recorder
 	logs             []*history.Log
 	clientNumbers    []int // each client's number in the history, indexed by slot
 	lastSeen         lastSeenValues
-	written          keyBitmap
+	writtenBitmap    keyBitmap
 	multiKeyWrites   sync.Map // keys written by multi-key requests; see [catalog.Workload.Writes]
 	inDoubtKeys      sync.Map // those of multiKeyWrites that a request with an unknown outcome wrote
 	ledger           catalog.Ledger
-	audit            *audit
-	streak           streak
-	sessions         []*session // one session for each of the workload's actors
-	actors           *actors    // nil until the load starts
+	audit            *lossAudit
+	streak           successStreak
+	sessions         []*session  // one session for each of the workload's actors
+	actors           *actorGroup // nil until the load starts
 
 	bypassProxy       bool // audit reads go directly to the replicas behind a proxy
 	preloaded         bool // every key has a value
@@ -97,8 +97,8 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	p.logs = make([]*history.Log, len(p.clients))
 	p.clientNumbers = make([]int, len(p.clients))
 	// Twice the number of keys is needed, because each key has a spare key; see [versionTracker].
-	p.written = newKeyBitmap(2 * spec.Load.Keys)
-	p.audit = newAudit(spec, w.Final)
+	p.writtenBitmap = newKeyBitmap(2 * spec.Load.Keys)
+	p.audit = newLossAudit(spec, w.Final)
 	p.readers = p.newReaderPool(func() Cluster { return p.spec.cluster(p.spec.Load.Endpoints) })
 	if slices.Contains(spec.Load.Kinds(), string(history.CAS)) {
 		p.lastSeen.values = map[string]*string{}
@@ -153,22 +153,22 @@ func (p *pool) closeClients() {
 // A load holds the state of one call of [pool.run], which sends the scheduled operations with the pool's clients.
 type load struct {
 	*pool
-	stream    *Stream
-	mu        sync.Mutex // guards stream in a closed loop
-	queue     *dispatcher
-	sharder   Sharder // nil if all keys share one queue
-	retry     *retryPolicy
-	jobs      chan job  // passes jobs to idle worker goroutines
-	spawn     func(job) // starts a new worker goroutine with a first job
-	sleepFunc func(ctx context.Context, until time.Time) error
+	stream      *Stream
+	mu          sync.Mutex // guards stream in a closed loop
+	queue       *dispatcher
+	sharder     Sharder // nil if all keys share one queue
+	retry       *retryPolicy
+	jobs        chan job  // passes jobs to idle worker goroutines
+	spawnWorker func(job) // starts a new worker goroutine with a first job
+	sleepFunc   func(ctx context.Context, until time.Time) error
 
 	watcher                         *violationWatcher // nil if there is no online checker
 	meter                           Meter
 	inFlight, maxInFlight, retries  atomic.Int64
 	ok, fail, unknown, sent, unsent atomic.Int64
-	readsAhead                      atomic.Int64 // number of audit reads that [readAhead] has in flight
+	readAheadsInFlight              atomic.Int64 // number of audit reads that [readAhead] has in flight
 	historyCPU, checkerCPU          cputime.Account
-	offered                         int64         // the number of operations that were dispatched or started so far
+	offeredOps                      int64         // the number of operations that were dispatched or started so far
 	allGetsUntil                    time.Duration // no get is skipped until this time; see [load.shouldSkip]
 	latenessMu                      sync.Mutex
 	lateness                        stats.Hist
@@ -211,7 +211,7 @@ func (p *pool) run(
 	ended := make(chan struct{})
 	flusher.Go(func() { l.flushAndReport(ended, stop, notify) })
 	l.endedAt.Store(0)
-	l.end.Store(int64(l.spec.End))
+	l.endTime.Store(int64(l.spec.End))
 	if l.spec.Load.Closed {
 		l.queue.usage.set(l.spec.Start, int64(l.size), 0)
 		flusher.Go(func() { l.detectStalls(ctx) })
@@ -223,14 +223,14 @@ func (p *pool) run(
 	var workers sync.WaitGroup
 	if l.spec.Load.Closed {
 		for slot := range l.size {
-			workers.Go(func() { l.closedLoop(sendCtx, slot) })
+			workers.Go(func() { l.runClosedLoopClient(sendCtx, slot) })
 		}
 	} else {
-		l.jobs, l.spawn = make(chan job), func(j job) { workers.Go(func() { l.runJobs(sendCtx, j) }) }
+		l.jobs, l.spawnWorker = make(chan job), func(j job) { workers.Go(func() { l.runJobs(sendCtx, j) }) }
 		driver := newDriver(l)
 		growing, stopGrowing := context.WithCancel(ctx)
-		workers.Go(func() { l.grow(growing, limit) })
-		l.pace(growing, &readAhead{driver: driver, load: l, spawn: workers.Go})
+		workers.Go(func() { l.growPool(growing, limit) })
+		l.dispatchOnSchedule(growing, &readAhead{driver: driver, load: l, spawn: workers.Go})
 		stopGrowing()
 		close(l.jobs)
 		// Queued operations get one more timeout to be sent, which is as long as an operation sent at the end may take.
@@ -238,7 +238,7 @@ func (p *pool) run(
 		defer grace.Stop()
 	}
 	workers.Wait()
-	l.end.Store(0)
+	l.endTime.Store(0)
 	close(ended)
 	stop()
 	flusher.Wait()
@@ -284,21 +284,21 @@ func (l *load) flushAndReport(ended chan struct{}, stop context.CancelFunc, noti
 }
 
 // dueTime returns the time at which a planned operation of an open loop is due.
-func (s Spec) due(row plan.Row) time.Duration {
+func (s Spec) dueTime(row plan.Row) time.Duration {
 	if s.Load.Rate > 0 {
 		return s.Start + time.Duration(row.Due)
 	}
-	return s.Start + adjustedDue(time.Duration(math.Round(row.Due*1e9/s.Rate)), s.Load)
+	return s.Start + adjustedDueTime(time.Duration(math.Round(row.Due*1e9/s.Rate)), s.Load)
 }
 
-// runsAt reports whether the load is still running at the given time. Once it has returned false, the load is over and
+// isRunningAt reports whether the load is still running at the given time. Once it has returned false, the load is over and
 // its end cannot be moved.
-func (p *pool) runsAt(at time.Duration) bool {
-	for end := p.end.Load(); end != 0; end = p.end.Load() {
+func (p *pool) isRunningAt(at time.Duration) bool {
+	for end := p.endTime.Load(); end != 0; end = p.endTime.Load() {
 		if int64(at) < end {
 			return true
 		}
-		if p.end.CompareAndSwap(end, 0) {
+		if p.endTime.CompareAndSwap(end, 0) {
 			p.endedAt.Store(end)
 		}
 	}
@@ -308,10 +308,10 @@ func (p *pool) runsAt(at time.Duration) bool {
 // ErrNotRunning reports that the load has not started or is over.
 var ErrNotRunning = errors.New("no load is running")
 
-// endAt changes the end time of the running load.
-func (p *pool) endAt(end time.Duration) error {
-	for old := p.end.Load(); old != 0; old = p.end.Load() {
-		if p.end.CompareAndSwap(old, int64(end)) {
+// setEndTime changes the end time of the running load.
+func (p *pool) setEndTime(end time.Duration) error {
+	for old := p.endTime.Load(); old != 0; old = p.endTime.Load() {
+		if p.endTime.CompareAndSwap(old, int64(end)) {
 			return nil
 		}
 	}
@@ -320,32 +320,32 @@ func (p *pool) endAt(end time.Duration) error {
 
 // A driver passes the operations of an open loop to the clients.
 type driver interface {
-	firstUnrecordedAttempt() item // returns the next planned operation
+	next() plannedOp // returns the next planned operation
 	sleep(ctx context.Context, until time.Duration) error
-	startTimer(slot int, it item) // sends an operation with the free client in slot
+	start(slot int, it plannedOp) // sends an operation with the free client in slot
 	stop()
 }
 
 // goroutineDriver is the [driver] that runs every operation on a worker goroutine.
 type goroutineDriver struct{ *load }
 
-func (g goroutineDriver) firstUnrecordedAttempt() item {
+func (g goroutineDriver) next() plannedOp {
 	row := g.stream.Next()
-	return item{row: row, due: g.spec.due(row)}
+	return plannedOp{row: row, due: g.spec.dueTime(row)}
 }
 
 func (g goroutineDriver) sleep(ctx context.Context, until time.Duration) error {
 	return g.sleepFunc(ctx, g.clock.Time(until))
 }
 
-func (g goroutineDriver) startTimer(slot int, it item) { g.assign(slot, it) }
+func (g goroutineDriver) start(slot int, it plannedOp) { g.assignToWorker(slot, it) }
 func (goroutineDriver) stop()                          {}
 
 // dispatchOnSchedule dispatches each operation when it is due, or immediately if it is late, until the load ends.
-func (l *load) pace(ctx context.Context, d *readAhead) {
+func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 	defer d.stop()
 	now := l.clock.Now()
-	for it := d.firstUnrecordedAttempt(); l.runsAt(it.due); {
+	for it := d.next(); l.isRunningAt(it.due); {
 		// Wake up at least once per interval, so that the generator detects its own stalls even at a low rate.
 		wake := min(it.due, now+stallCheckInterval)
 		if d.sleep(ctx, wake) != nil {
@@ -353,19 +353,19 @@ func (l *load) pace(ctx context.Context, d *readAhead) {
 		}
 		now = l.clock.Now()
 		l.noteStall(wake, now)
-		offered := l.offered
-		for ; it.due <= now && l.runsAt(it.due); it = d.firstUnrecordedAttempt() {
+		offered := l.offeredOps
+		for ; it.due <= now && l.isRunningAt(it.due); it = d.next() {
 			if l.shouldSkip(it.row, now) {
 				continue
 			}
-			l.offered++
+			l.offeredOps++
 			it.dispatchDelay = now - it.due
 			if slot, free := l.queue.offer(it, l.shardOf(it.row.Key), now); free {
 				it.clientWasFree = true
-				d.startTimer(slot, it)
+				d.start(slot, it)
 			}
 		}
-		d.startReads(ctx, int(l.offered-offered)+1)
+		d.startReads(ctx, int(l.offeredOps-offered)+1)
 	}
 }
 
@@ -425,17 +425,17 @@ func (l *load) noteStall(from, to time.Duration) {
 
 // nextClosedLoopOp returns the next operation of a closed loop. ok is false if the load has ended.
 func (l *load) nextClosedLoopOp(ctx context.Context) (row plan.Row, ok bool) {
-	if ctx.Err() != nil || !l.runsAt(l.clock.Now()) {
+	if ctx.Err() != nil || !l.isRunningAt(l.clock.Now()) {
 		return row, false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.offered++
+	l.offeredOps++
 	return l.stream.nextAt(l.clock.Now() - l.spec.Start), true
 }
 
 // recordLateness records how late the generator sent an operation. Time spent waiting for a free client does not count.
-func (l *load) recordLateness(it item, call time.Duration) {
+func (l *load) recordLateness(it plannedOp, call time.Duration) {
 	late := it.dispatchDelay
 	if it.clientWasFree {
 		late = call - it.due
@@ -468,7 +468,7 @@ func sampleCPU(account *cputime.Account, n int64, f func()) {
 
 // doWithTimeout sends a request with the scenario's timeout, counted from the time call.
 func (p *pool) doWithTimeout(c Client, call time.Duration, req history.Request) history.Reply {
-	ctx := &deadlineContext{at: p.clock.Time(call + p.spec.Load.Timeout)}
+	ctx := &deadlineContext{deadline: p.clock.Time(call + p.spec.Load.Timeout)}
 	defer ctx.stop()
 	return c.Do(ctx, req)
 }
@@ -546,7 +546,7 @@ func (l *load) report() Report {
 	l.queue.usage.advance(l.clock.Now())
 	l.queue.usage.Retries = l.retries.Load()
 	r := Report{
-		Offered: l.offered, Sent: l.sent.Load(), OK: l.ok.Load(), Fail: l.fail.Load(), Unknown: l.unknown.Load(),
+		Offered: l.offeredOps, Sent: l.sent.Load(), OK: l.ok.Load(), Fail: l.fail.Load(), Unknown: l.unknown.Load(),
 		Dropped: l.queue.dropped, Unsent: l.unsent.Load(), MaxInFlight: l.maxInFlight.Load(),
 		MaxQueued: l.queue.maxQueued, Pool: &l.queue.usage.PoolData,
 		SpoolBytes: l.rec.Bytes(), Still: append([]run.Still{}, l.stalls...), StillLeast: int64(l.minStall()),

@@ -28,24 +28,24 @@ import (
 // A fakeStore is an in-memory target. If intercept is set, it runs first for each request and may delay the request or
 // supply its reply.
 type store struct {
-	mu     sync.Mutex
-	values map[string]string
-	calls  int
-	before func(n int, req history.Request) (history.Reply, bool)
+	mu        sync.Mutex
+	values    map[string]string
+	calls     int
+	intercept func(n int, req history.Request) (history.Reply, bool)
 }
 
 func (s *store) Dial(context.Context, Cluster) (Client, error) {
-	return &storeClient{s: s}, nil
+	return &fakeStoreClient{s: s}, nil
 }
 
-type storeClient struct {
+type fakeStoreClient struct {
 	s    *store
 	busy bool
 }
 
-func (c *storeClient) Close() error { return nil }
+func (c *fakeStoreClient) Close() error { return nil }
 
-func (c *storeClient) Do(ctx context.Context, req history.Request) history.Reply {
+func (c *fakeStoreClient) Do(ctx context.Context, req history.Request) history.Reply {
 	if c.busy {
 		panic("two operations of one client at a time")
 	}
@@ -56,8 +56,8 @@ func (c *storeClient) Do(ctx context.Context, req history.Request) history.Reply
 	s.calls++
 	n := s.calls
 	s.mu.Unlock()
-	if s.before != nil {
-		if rep, decided := s.before(n, req); decided {
+	if s.intercept != nil {
+		if rep, decided := s.intercept(n, req); decided {
 			return rep
 		}
 	}
@@ -118,7 +118,7 @@ func runLoad(t *testing.T, s *store, l plan.Load, length time.Duration) (Report,
 	return rep, ops
 }
 
-func quantile(ops []history.Op, q float64, f func(history.Op) int64) time.Duration {
+func latencyQuantile(ops []history.Op, q float64, f func(history.Op) int64) time.Duration {
 	var h stats.Hist
 	for _, op := range ops {
 		if op.Phase == "" {
@@ -133,13 +133,13 @@ func serviceTime(op history.Op) int64  { return op.Return - op.Call }
 
 // A stall of 300 ms in 3 s affects a tenth of all arrivals. The p99 of the response times must show it, whereas the
 // service times hide it, as a closed loop would.
-func TestStallIsSeenInResponseTimesAndNotInServiceTimes(t *testing.T) {
+func TestStoreStallRaisesResponseTimesButNotServiceTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Clients = 4
 		var stalled time.Time
 		s := &store{}
-		s.before = func(n int, _ history.Request) (history.Reply, bool) {
+		s.intercept = func(n int, _ history.Request) (history.Reply, bool) {
 			s.mu.Lock()
 			if n == 2000 {
 				stalled = time.Now().Add(300 * time.Millisecond)
@@ -153,10 +153,10 @@ func TestStallIsSeenInResponseTimesAndNotInServiceTimes(t *testing.T) {
 		if rep.Dropped+rep.Unsent+rep.Fail+rep.Unknown != 0 || rep.OK != rep.Offered || rep.Offered < 5500 {
 			t.Errorf("report = %+v, want some 6000 operations, all ok", rep)
 		}
-		if got := quantile(ops, 0.99, responseTime); got < 200*time.Millisecond || got > 310*time.Millisecond {
+		if got := latencyQuantile(ops, 0.99, responseTime); got < 200*time.Millisecond || got > 310*time.Millisecond {
 			t.Errorf("p99 of response = %v, want nearly 300ms", got)
 		}
-		if got := quantile(ops, 0.99, serviceTime); got > time.Millisecond {
+		if got := latencyQuantile(ops, 0.99, serviceTime); got > time.Millisecond {
 			t.Errorf("p99 of service = %v, want 500µs: only %d of %d operations were in flight", got,
 				l.Clients, len(ops))
 		}
@@ -173,7 +173,7 @@ func TestStallIsSeenInResponseTimesAndNotInServiceTimes(t *testing.T) {
 
 func TestSameSeedProducesSameOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plain := func(ops []history.Op) (rows []string) {
+		describe := func(ops []history.Op) (rows []string) {
 			for _, op := range ops {
 				if op.Phase != "" {
 					continue
@@ -189,17 +189,17 @@ func TestSameSeedProducesSameOperations(t *testing.T) {
 		}
 		_, a := runLoad(t, &store{}, testLoad, time.Second)
 		_, b := runLoad(t, &store{}, testLoad, time.Second)
-		if diff := cmp.Diff(plain(a), plain(b)); diff != "" || len(a) < 1800 {
+		if diff := cmp.Diff(describe(a), describe(b)); diff != "" || len(a) < 1800 {
 			t.Errorf("%d operations (-first +second):\n%s", len(a), diff)
 		}
 	})
 }
 
-func TestClientGetsNewNumberAfterUnknownOutcome(t *testing.T) {
+func TestClientGetsNewIDAfterOperationWithUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Clients = 3
-		s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(n int, _ history.Request) (history.Reply, bool) {
 			if n%100 == 0 {
 				return history.Reply{Outcome: history.Unknown, Node: "n2", Err: errors.New("no answer")}, true
 			}
@@ -234,7 +234,7 @@ func TestFullQueueDropsOperationsAndCountsThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Clients, l.Rate, l.Timeout = 2, 100_000, 100*time.Millisecond
-		s := &store{before: func(int, history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(2 * time.Second)
 			return history.Reply{}, false
 		}}
@@ -258,7 +258,7 @@ func TestClosedLoopSendsNextOperationAfterEachReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Closed, l.Rate, l.Clients = true, 0, 5
-		s := &store{before: func(int, history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(10 * time.Millisecond)
 			return history.Reply{}, false
 		}}
@@ -274,7 +274,7 @@ func TestClosedLoopSendsNextOperationAfterEachReply(t *testing.T) {
 	})
 }
 
-func TestLoadSendsOnlyInItsOwnTimeSlices(t *testing.T) {
+func TestTimeSlicedLoadSendsOperationsOnlyInItsOwnSlices(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			l := testLoad
@@ -282,7 +282,7 @@ func TestLoadSendsOnlyInItsOwnTimeSlices(t *testing.T) {
 			if l.Closed = closed; closed {
 				l.Rate, l.Clients = 0, 5
 			}
-			s := &store{before: func(int, history.Request) (history.Reply, bool) {
+			s := &store{intercept: func(int, history.Request) (history.Reply, bool) {
 				time.Sleep(time.Millisecond)
 				return history.Reply{}, false
 			}}
@@ -311,7 +311,7 @@ func TestCancelledLoadEndsPromptlyAndCountsUnsentOperations(t *testing.T) {
 		defer cancel()
 		l := testLoad
 		l.Clients = 2
-		s := &store{before: func(int, history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(100 * time.Millisecond)
 			return history.Reply{}, false
 		}}
@@ -331,7 +331,7 @@ func TestCancelledLoadEndsPromptlyAndCountsUnsentOperations(t *testing.T) {
 	})
 }
 
-func TestFullDiskEndsTheLoad(t *testing.T) {
+func TestLoadStopsWithErrorWhenHistoryDiskIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spec := Spec{Zero: clock.Raw(), Load: testLoad, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}}
 		r, w := io.Pipe()
@@ -393,7 +393,7 @@ func TestHistoryRecordsValuesWithoutPadding(t *testing.T) {
 func TestFinalReadsRetryAndReturnUnreadKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{}
-		s.before = func(n int, req history.Request) (history.Reply, bool) {
+		s.intercept = func(n int, req history.Request) (history.Reply, bool) {
 			if req.Key == "k1" || n < 5 {
 				return history.Reply{Outcome: history.Fail, Err: errors.New("no leader")}, true
 			}
@@ -424,7 +424,7 @@ func TestFinalReadsRetryAndReturnUnreadKeys(t *testing.T) {
 }
 
 // A load that has a million keys but wrote only a few must read back only those.
-func TestOnlyWrittenKeysAreReadBack(t *testing.T) {
+func TestFinalReadsCoverOnlyKeysThatWereWritten(t *testing.T) {
 	l := testLoad
 	l.Keys, l.Dist, l.Clients = 1_000_000, "uniform", 4
 	s := &store{}
@@ -437,7 +437,7 @@ func TestOnlyWrittenKeysAreReadBack(t *testing.T) {
 	if _, err := p.run(t.Context(), sleepUntil, nil); err != nil {
 		t.Fatal(err)
 	}
-	got := p.written.keys()
+	got := p.writtenBitmap.keys()
 	for key := range s.values {
 		if !slices.Contains(got, key) {
 			t.Errorf("%s was written and is not read back", key)
@@ -457,7 +457,7 @@ func TestCalibrateMeasuresSustainedThroughput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Clients = 10
-		s := &store{before: func(int, history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(10 * time.Millisecond)
 			return history.Reply{}, false
 		}}
@@ -475,7 +475,7 @@ func TestCalibrateMeasuresSustainedThroughput(t *testing.T) {
 				t.Fatalf("calibration wrote key %q of the load", key)
 			}
 		}
-		s.before = func(int, history.Request) (history.Reply, bool) {
+		s.intercept = func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(10 * time.Millisecond)
 			return history.Reply{Outcome: history.Fail, Err: errors.New("no leader")}, true
 		}
@@ -501,7 +501,7 @@ func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 				Zero: clock.Raw(), Load: l, Seed: 5, End: time.Second, Endpoints: []Endpoint{{}},
 				Spool: filepath.Join(dir, "history.bin"), History: filepath.Join(dir, "history.jsonl"),
 			}
-			s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {
+			s := &store{intercept: func(n int, _ history.Request) (history.Reply, bool) {
 				time.Sleep(3 * time.Millisecond)
 				return history.Reply{Outcome: history.Unknown}, n%3 == 0
 			}}
@@ -512,8 +512,8 @@ func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 			if _, err := p.run(t.Context(), sleepUntil, nil); err != nil {
 				t.Fatal(err)
 			}
-			cut := spool.Len() * 2 / 3
-			if err := os.WriteFile(spec.Spool, spool.Bytes()[:cut], 0o600); err != nil {
+			truncatedSize := spool.Len() * 2 / 3
+			if err := os.WriteFile(spec.Spool, spool.Bytes()[:truncatedSize], 0o600); err != nil {
 				t.Fatal(err)
 			}
 			if err := Recover(spec); err != nil {
@@ -529,7 +529,7 @@ func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 				t.Fatal(err)
 			}
 			recorded := map[int64]history.Op{}
-			for op := range history.ReadSpool(bytes.NewReader(spool.Bytes()[:cut]), int64(cut)) {
+			for op := range history.ReadSpool(bytes.NewReader(spool.Bytes()[:truncatedSize]), int64(truncatedSize)) {
 				if op.ID != 0 {
 					recorded[op.ID] = op
 				}
@@ -556,7 +556,7 @@ func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 				}
 			}
 			if again := slices.ContainsFunc(got,
-				func(op history.Op) bool { return op.ID > history.Again && op.Error == lostReason }); !again {
+				func(op history.Op) bool { return op.ID > history.Again && op.Error == lostOpError }); !again {
 				t.Error("no lost retry was added")
 			}
 			if lost == 0 || len(recorded) != 0 {
@@ -591,7 +591,7 @@ func TestErrorTextIsOneLineOfBoundedLength(t *testing.T) {
 }
 
 // The test makes the generator sleep too long once, and expects that stall in the report.
-func TestLoadReportsGeneratorStalls(t *testing.T) {
+func TestLoadReportsStallWhenGeneratorOversleeps(t *testing.T) {
 	const at, long = 300 * time.Millisecond, 400 * time.Millisecond
 	light, s := testLoad, &store{}
 	light.Rate, light.Clients = 200, 4
@@ -631,7 +631,7 @@ func TestClientsRetryFailedOperationsWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Rate, l.Clients, l.Retries, l.Backoff = 200, 100, 2, 10*time.Millisecond
-		s := &store{before: func(n int, req history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(n int, req history.Request) (history.Reply, bool) {
 			return history.Reply{Outcome: history.Unknown, Err: errors.New("no answer")}, req.Key == "k1" || n%2 == 1
 		}}
 		_, ops := runLoad(t, s, l, 500*time.Millisecond)
@@ -668,7 +668,7 @@ func TestClientsRetryFailedOperationsWithBackoff(t *testing.T) {
 	})
 }
 
-func TestEndAtExtendsRunningLoad(t *testing.T) {
+func TestSettingLaterEndTimeExtendsRunningLoad(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			l := testLoad
@@ -676,7 +676,7 @@ func TestEndAtExtendsRunningLoad(t *testing.T) {
 			if closed {
 				l.Rate = 0
 			}
-			slow := &store{before: func(int, history.Request) (history.Reply, bool) {
+			slow := &store{intercept: func(int, history.Request) (history.Reply, bool) {
 				<-time.After(time.Millisecond)
 				return history.Reply{}, false
 			}}
@@ -686,11 +686,11 @@ func TestEndAtExtendsRunningLoad(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer p.close()
-			if err := p.endAt(time.Second); err == nil {
+			if err := p.setEndTime(time.Second); err == nil {
 				t.Error("a load that is not offered was told when to end")
 			}
 			time.AfterFunc(100*time.Millisecond, func() {
-				if err := p.endAt(time.Second); err != nil {
+				if err := p.setEndTime(time.Second); err != nil {
 					t.Error(err)
 				}
 			})

@@ -34,14 +34,14 @@ const (
 // timeout or a fragmented reply, goes to a goroutine, which continues the attempt.
 type eventLoop struct {
 	caller
-	poller       *epoll.Poller
-	loopClients  []loopClient // indexed by client slot
-	planned      []item       // a batch of planned operations; the next one is at index nextIndex
-	taken        int
-	sentAttempts []sentAttempt // sent attempts in call order; some may have ended
-	active       int           // number of attempts in flight
-	ended        []attempt     // attempts that have ended but are not recorded yet
-	out, in      []byte
+	poller         *epoll.Poller
+	loopClients    []loopClient // indexed by client slot
+	plannedOps     []plannedOp  // a batch of planned operations; the next one is at index nextIndex
+	nextIndex      int
+	sentAttempts   []sentAttempt // sent attempts in call order; some may have ended
+	activeAttempts int           // number of attempts in flight
+	ended          []attempt     // attempts that have ended but are not recorded yet
+	out, in        []byte
 
 	lastYield, lastPoll time.Duration // when the loop last yielded and last polled
 	needsPoll           bool          // events may have arrived since the last poll
@@ -80,30 +80,30 @@ func newDriver(l *load) driver {
 }
 
 // next returns the next planned operation, and plans a new batch when the current batch is used up.
-func (e *eventLoop) firstUnrecordedAttempt() item {
-	if e.taken == len(e.planned) {
+func (e *eventLoop) next() plannedOp {
+	if e.nextIndex == len(e.plannedOps) {
 		e.planBatch()
 	}
-	e.taken++
-	return e.planned[e.taken-1]
+	e.nextIndex++
+	return e.plannedOps[e.nextIndex-1]
 }
 
 // planBatch refills the batch of planned operations.
 func (e *eventLoop) planBatch() {
-	e.planned = slices.Delete(e.planned, 0, e.taken)
-	e.taken = 0
-	for len(e.planned) < batchSize {
-		it := goroutineDriver{e.load}.firstUnrecordedAttempt()
+	e.plannedOps = slices.Delete(e.plannedOps, 0, e.nextIndex)
+	e.nextIndex = 0
+	for len(e.plannedOps) < batchSize {
+		it := goroutineDriver{e.load}.next()
 		size, _ := history.SizeOf(it.row.Value)
 		if it.row.Value != "" && max(size, e.spec.Load.ValueSize) <= maxPrepaddedSize {
 			it.paddedValue = e.spec.padding().OnWire(history.Kind(it.row.Kind), it.row.Value)
 		}
-		e.planned = append(e.planned, it)
+		e.plannedOps = append(e.plannedOps, it)
 	}
 }
 
 // start sends an operation with the client in slot, or hands the operation over to a worker goroutine.
-func (e *eventLoop) startTimer(slot int, it item) {
+func (e *eventLoop) start(slot int, it plannedOp) {
 	if e.needsPoll {
 		e.handleEvents(e.poller.Poll()) // a node may have closed the connection
 	}
@@ -120,23 +120,23 @@ func (e *eventLoop) startTimer(slot int, it item) {
 	a := &lc.attempt
 	e.prepare(a, it)
 	fd, request := lc.direct.Prepare(a.req, e.out[:0])
-	if request == nil || !e.watch(slot, fd) {
-		e.handOver(slot, a.item)
+	if request == nil || !e.watchSocket(slot, fd) {
+		e.handOver(slot, a.plannedOp)
 		return
 	}
 	e.out = request
 	e.begin(a)
-	a.epoch = epoch
+	a.auditEpoch = epoch
 	lc.fd = fd
-	e.active++
+	e.activeAttempts++
 	e.sentAttempts = append(e.sentAttempts, sentAttempt{slot, a.call})
 	if n := epoll.Send(fd, request); n < len(request) {
 		e.resumeOnGoroutine(slot, n, nil)
 	}
 }
 
-// watch adds a socket to the poller, and reports whether it is open and has nothing to read.
-func (e *eventLoop) watch(slot, fd int) bool {
+// watchSocket adds a socket to the poller, and reports whether it is open and has nothing to read.
+func (e *eventLoop) watchSocket(slot, fd int) bool {
 	lc := &e.loopClients[slot]
 	if slices.Contains(lc.watchedFDs, fd) {
 		return true
@@ -148,7 +148,7 @@ func (e *eventLoop) watch(slot, fd int) bool {
 	return true
 }
 
-func (e *eventLoop) unwatch(lc *loopClient) {
+func (e *eventLoop) unwatchSockets(lc *loopClient) {
 	for _, fd := range lc.watchedFDs {
 		e.poller.Remove(fd)
 	}
@@ -157,10 +157,10 @@ func (e *eventLoop) unwatch(lc *loopClient) {
 
 // handOver passes a client and its operation to a worker goroutine. It first stops watching the client's sockets and
 // records the ended attempts, because the goroutine may close the sockets and appends to the client's log.
-func (e *eventLoop) handOver(slot int, it item) {
-	e.unwatch(&e.loopClients[slot])
+func (e *eventLoop) handOver(slot int, it plannedOp) {
+	e.unwatchSockets(&e.loopClients[slot])
 	e.recordEnded()
-	e.assign(slot, it)
+	e.assignToWorker(slot, it)
 }
 
 // resumeOnGoroutine hands the attempt in flight over to a goroutine, which continues it. written is the number of bytes
@@ -173,8 +173,8 @@ func (e *eventLoop) resumeOnGoroutine(slot, written int, received []byte) {
 	}
 	lc.fd = -1
 	lc.fallbackOpsLeft = fallbackOps
-	e.active--
-	e.handOver(slot, item{resumed: new(lc.attempt)})
+	e.activeAttempts--
+	e.handOver(slot, plannedOp{resumed: new(lc.attempt)})
 }
 
 // wholeRequest is a byte count that means that all of a request was sent.
@@ -191,7 +191,7 @@ func (e *eventLoop) handleEvents(events []epoll.Event) {
 		case !slices.Contains(lc.watchedFDs, ev.FD): // an earlier event has removed the socket from the poller
 		case lc.fd < 0:
 			// The idle client's socket has an event. The client's next operation checks whether it is usable.
-			e.unwatch(lc)
+			e.unwatchSockets(lc)
 		case ev.FD != lc.fd || ev.Closed:
 			e.resumeOnGoroutine(ev.ID, wholeRequest, nil)
 		case e.receive(ev.ID):
@@ -200,7 +200,7 @@ func (e *eventLoop) handleEvents(events []epoll.Event) {
 	}
 	for _, slot := range freed {
 		if it, queued := e.queue.release(slot, e.loopClients[slot].attempt.ret); queued {
-			e.startTimer(slot, it)
+			e.start(slot, it)
 		}
 	}
 }
@@ -216,7 +216,7 @@ func (e *eventLoop) receive(slot int) bool {
 	}
 	e.end(&lc.attempt, rep)
 	lc.fd = -1
-	e.active--
+	e.activeAttempts--
 	// If the load has cas operations, record the attempt at once: a cas expects the latest value that any client has
 	// seen.
 	e.ended = append(e.ended, lc.attempt)
@@ -231,7 +231,7 @@ func (e *eventLoop) recordEnded() {
 	for i := range e.ended {
 		a := &e.ended[i]
 		e.retry.depositForOp()
-		e.recordLateness(a.item, a.call)
+		e.recordLateness(a.plannedOp, a.call)
 		e.record(a)
 	}
 	globalScaler.loopOps.Add(int64(len(e.ended)))
@@ -240,7 +240,7 @@ func (e *eventLoop) recordEnded() {
 }
 
 // handOverTimedOut hands the attempts that have timed out over to goroutines, and returns the time of the next timeout.
-func (e *eventLoop) expire(now time.Duration) time.Duration {
+func (e *eventLoop) handOverTimedOut(now time.Duration) time.Duration {
 	for ; len(e.sentAttempts) > 0; e.sentAttempts = e.sentAttempts[1:] {
 		f := e.sentAttempts[0]
 		if lc := &e.loopClients[f.slot]; lc.fd < 0 || lc.attempt.call != f.call {
@@ -262,22 +262,22 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 		if now >= until && now-e.lastPoll < batchIdleTime {
 			return ctx.Err()
 		}
-		wait := min(until, e.expire(now)) - now
+		wait := min(until, e.handOverTimedOut(now)) - now
 		if len(e.ended) > 0 && ((now-e.ended[0].ret > yieldInterval && wait > batchIdleTime) || wait > yieldInterval) {
 			e.recordEnded()
-			if e.taken >= batchSize/2 {
+			if e.nextIndex >= batchSize/2 {
 				e.planBatch()
 			}
 			continue
 		}
 		var err error
 		var events []epoll.Event
-		keepProcessor := e.queue.busy.Load() == int64(e.active) && e.readsAhead.Load() == 0 &&
+		keepProcessor := e.queue.busyClients.Load() == int64(e.activeAttempts) && e.readAheadsInFlight.Load() == 0 &&
 			now-e.lastYield < yieldInterval
 		switch {
-		case keepProcessor && (wait <= yieldInterval || e.active > 0):
+		case keepProcessor && (wait <= yieldInterval || e.activeAttempts > 0):
 			events, err = e.poller.Wait(min(wait, yieldInterval))
-		case e.active > 0:
+		case e.activeAttempts > 0:
 			events, err = e.poller.Park(wait)
 			e.lastYield = e.clock.Now()
 		default:
@@ -300,7 +300,7 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 
 // stop hands the attempts in flight over to the goroutines.
 func (e *eventLoop) stop() {
-	e.expire(math.MaxInt64)
+	e.handOverTimedOut(math.MaxInt64)
 	e.recordEnded()
 	e.poller.Close()
 }

@@ -29,7 +29,7 @@ type keyPass struct {
 	keys, clients int
 	idleTimeout   time.Duration // the pass ends if no key succeeds for this long
 	notify        func(News)    // receives progress updates; may be nil
-	atReplicas    bool          // the pass bypasses a proxy; see [Spec.Replicas]
+	bypassProxy   bool          // the pass bypasses a proxy; see [Spec.Replicas]
 }
 
 // A passClient is a client of a [keyPass].
@@ -50,8 +50,8 @@ func (k keyPass) run(
 		k.clients = min(k.clients, c.MostClients())
 	}
 	to := p.spec.leaderCluster()
-	if k.atReplicas {
-		to = p.spec.atReplicas().leaderCluster()
+	if k.bypassProxy {
+		to = p.spec.routedToReplicas().leaderCluster()
 	}
 	var workers sync.WaitGroup
 	var next, done atomic.Int64

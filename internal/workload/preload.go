@@ -60,7 +60,7 @@ func (p *pool) preload(ctx context.Context, d Dialer, notify func(News)) error {
 			}
 			if op.Outcome != history.Fail {
 				c.record(&op)
-				p.written.add(op.Key)
+				p.writtenBitmap.add(op.Key)
 				p.audit.noteWrite(op.Key, firstEpoch)
 				if op.Value != nil {
 					p.audit.versions.begin(op.Key, *op.Value)

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestPreloadedKeysAreChecked(t *testing.T) {
+func TestCheckerDetectsLossOfPreloadedKey(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		tamper func(s *store, timedOut history.Request)
@@ -29,7 +29,7 @@ func TestPreloadedKeysAreChecked(t *testing.T) {
 			l.Keys, l.Dist, l.Rate = 500, "sequential", 100
 			l.Mix = []plan.Share{{Kind: "get", P: 0.5}, {Kind: "cas", P: 0.5}}
 			var timedOut history.Request
-			s := &store{before: func(n int, req history.Request) (history.Reply, bool) {
+			s := &store{intercept: func(n int, req history.Request) (history.Reply, bool) {
 				time.Sleep(time.Millisecond)
 				if n == 300 {
 					timedOut = req
@@ -52,7 +52,7 @@ func TestPreloadedKeysAreChecked(t *testing.T) {
 				t.Fatal(err)
 			}
 			tt.tamper(s, timedOut)
-			if _, err := p.finalReads(t.Context(), s, p.written.keys(), time.Second, nil); err != nil {
+			if _, err := p.finalReads(t.Context(), s, p.writtenBitmap.keys(), time.Second, nil); err != nil {
 				t.Fatal(err)
 			}
 			checks := checker.NewKeyValue()
@@ -76,11 +76,11 @@ func TestPreloadedKeysAreChecked(t *testing.T) {
 	}
 }
 
-func TestPreloadReportsAStoreThatIsFull(t *testing.T) {
+func TestPreloadFailsWhenStoreStopsAcceptingWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Keys = 12
-		s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(n int, _ history.Request) (history.Reply, bool) {
 			return history.Reply{Outcome: history.Fail, Err: errors.New("out of memory")}, n > 10
 		}}
 		p, err := newPool(t.Context(), Spec{Load: l}, s, history.NewRecorder(new(bytes.Buffer)))

@@ -49,7 +49,7 @@ func (s *procScaler) run(ctx context.Context) {
 		if s.procs == 1 && cpus < lightLoadCPUs && s.loopOps.Load()+s.goroutineOps.Load() > 0 {
 			interval = lightLoadInterval
 		}
-		s.step(cpus)
+		s.adjustProcs(cpus)
 		if s.procs != before {
 			runtime.GOMAXPROCS(s.procs)
 			s.multiProc.Store(s.procs > 1)
@@ -60,7 +60,7 @@ func (s *procScaler) run(ctx context.Context) {
 }
 
 // adjustProcs updates s.procs from the number of CPUs that the process used in the last interval.
-func (s *procScaler) step(used float64) {
+func (s *procScaler) adjustProcs(used float64) {
 	maxProcs := s.cpus
 	limit := 0.9
 	switch loopOps, goroutineOps := s.loopOps.Swap(0), s.goroutineOps.Swap(0); {

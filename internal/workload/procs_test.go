@@ -22,7 +22,7 @@ func TestProcScalerAdjustsGOMAXPROCSToCPUUse(t *testing.T) {
 		for range 3 * scaleDownIntervals {
 			s.loopOps.Store(tt.looped)
 			s.goroutineOps.Store(tt.assigned)
-			s.step(tt.used)
+			s.adjustProcs(tt.used)
 		}
 		if s.procs != tt.want {
 			t.Errorf("%s: %d processors, want %d", tt.name, s.procs, tt.want)

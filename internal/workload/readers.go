@@ -38,7 +38,7 @@ type readerPool struct {
 // newReaderPool returns an empty pool whose clients connect to a cluster.
 func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 	limit := min(max(len(p.clients)/clientsPerReader, minReaders), maxReaders)
-	if p.dialsPrograms() {
+	if p.clientsAreProcesses() {
 		limit = min(limit, maxProgramReaders)
 	}
 	dial := func(ctx context.Context) (Client, error) {
@@ -47,7 +47,7 @@ func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 			return nil, fmt.Errorf("create a client for audit reads: %w", err)
 		}
 		// A built-in client connects with its first read, so that a slow link does not delay the next reader.
-		if !p.dialsPrograms() {
+		if !p.clientsAreProcesses() {
 			return c, nil
 		}
 		if err := warmUp(ctx, []Client{c}); err != nil {
@@ -60,7 +60,7 @@ func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 }
 
 // clientsAreProcesses reports whether each client is a separate process that runs a client program.
-func (p *pool) dialsPrograms() bool {
+func (p *pool) clientsAreProcesses() bool {
 	costly, ok := p.dialer.(Costly)
 	return ok && costly.MostClients() > 0
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // lostOpError is the error text of an operation that is in the plan but that the load generator did not record.
-const lostReason = "lost: the load generator ended before it recorded this operation"
+const lostOpError = "lost: the load generator ended before it recorded this operation"
 
 // Recover writes the history of a load whose generator was killed or ran out of disk. The spool, the binary file of
 // recorded operations, then lacks the operations that were in flight or not yet flushed. Their writes may have taken
@@ -51,7 +51,7 @@ func (s Spec) lostOps(known spoolIndex, last int64, until time.Duration) iter.Se
 				}
 				due = s.Start
 			} else {
-				due = s.due(row)
+				due = s.dueTime(row)
 				if due > until || due >= s.End {
 					return
 				}
@@ -60,19 +60,19 @@ func (s Spec) lostOps(known spoolIndex, last int64, until time.Duration) iter.Se
 			if kind.IsRead() {
 				continue
 			}
-			for try := known.firstUnrecordedAttempt(row.Op); try <= s.Load.Retries; try++ {
-				sent := stream.retry(row, row.Op+int64(try)*history.Again)
+			for try := known.next(row.Op); try <= s.Load.Retries; try++ {
+				sent := stream.retryRow(row, row.Op+int64(try)*history.Again)
 				op := history.Op{
 					ID: sent.Op, Client: client, Key: row.Key, Kind: kind, Outcome: history.Unknown,
 					Data: history.Payload(kind, history.Data(sent.Data), ""),
-					Due:  int64(due), Call: int64(due), Return: max(int64(due), int64(until)), Error: lostReason,
+					Due:  int64(due), Call: int64(due), Return: max(int64(due), int64(until)), Error: lostOpError,
 				}
 				if sent.Value != "" {
 					op.Value = &sent.Value
 				}
 				if kind == history.CAS {
 					op.Kind = history.Put
-					op.Error = lostReason + "; it was a cas"
+					op.Error = lostOpError + "; it was a cas"
 				}
 				client++
 				if !yield(op) {
@@ -157,14 +157,14 @@ func convertSpool(
 
 // A spoolIndex records which operations a spool contains.
 type spoolIndex struct {
-	attempted         []uint64      // bitmap of the operations with a recorded attempt
+	attemptedOps      []uint64      // bitmap of the operations with a recorded attempt
 	lastFailedAttempt map[int64]int // index of the latest attempt of each operation that did not succeed
 }
 
 // next returns the index of the operation's first attempt that may have been sent but is not in the spool. It returns
 // math.MaxInt if the operation succeeded.
-func (k spoolIndex) firstUnrecordedAttempt(op int64) int {
-	if op/64 >= int64(len(k.attempted)) || k.attempted[op/64]&(1<<(op%64)) == 0 {
+func (k spoolIndex) next(op int64) int {
+	if op/64 >= int64(len(k.attemptedOps)) || k.attemptedOps[op/64]&(1<<(op%64)) == 0 {
 		return 0
 	}
 	if try, failed := k.lastFailedAttempt[op]; failed {
@@ -196,10 +196,10 @@ func indexSpool(r io.ReaderAt, size int64) (k spoolIndex, last int64, until time
 			k.lastFailedAttempt[id] = try
 		}
 		last = max(last, id)
-		if need := int(id/64) + 1; need > len(k.attempted) {
-			k.attempted = append(slices.Grow(k.attempted, need), make([]uint64, need-len(k.attempted))...)
+		if need := int(id/64) + 1; need > len(k.attemptedOps) {
+			k.attemptedOps = append(slices.Grow(k.attemptedOps, need), make([]uint64, need-len(k.attemptedOps))...)
 		}
-		k.attempted[id/64] |= 1 << (id % 64)
+		k.attemptedOps[id/64] |= 1 << (id % 64)
 	}
 	return k, last, until, nil
 }

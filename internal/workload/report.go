@@ -53,12 +53,12 @@ type News struct {
 // current and the previous half second.
 type Meter struct {
 	mu      sync.Mutex
-	current window
-	last    window
+	current latencyWindow
+	last    latencyWindow
 }
 
 // A latencyWindow holds the number of successful operations and the latencies of one half second.
-type window struct {
+type latencyWindow struct {
 	ok   int64
 	hist stats.Hist
 }
@@ -85,6 +85,6 @@ func (m *Meter) Turn() Progress {
 		P50:    time.Duration(all.Quantile(0.5)), P99: time.Duration(all.Quantile(0.99)),
 	}
 	m.last = m.current
-	m.current = window{}
+	m.current = latencyWindow{}
 	return p
 }

@@ -62,7 +62,7 @@ func (r *retryPolicy) takeToken() bool {
 
 // backoffAfter returns how long to wait after the failed attempt with the given id. retries is the number of retries so
 // far. The jitter depends only on the seed and id.
-func (r *retryPolicy) pause(id int64, retries int) time.Duration {
+func (r *retryPolicy) backoffAfter(id int64, retries int) time.Duration {
 	const maxBackoff = float64(24 * time.Hour) // keeps the doubled backoff from overflowing
 	var source rand.PCG
 	source.Seed(r.seed, uint64(id))

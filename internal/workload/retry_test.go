@@ -10,14 +10,14 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestJitterIsSeededAndBounded(t *testing.T) {
+func TestRetryJitterIsDeterministicAndBounded(t *testing.T) {
 	l := plan.Load{Backoff: 100 * time.Millisecond, Jitter: 0.5}
 	a, same, other := newRetryPolicy(l, 1), newRetryPolicy(l, 1), newRetryPolicy(l, 2)
 	const n = 4000
 	var quarters [4]int
 	for id := range int64(n) {
-		pause := a.pause(id, 1)
-		if pause != same.pause(id, 1) || pause == other.pause(id, 1) {
+		pause := a.backoffAfter(id, 1)
+		if pause != same.backoffAfter(id, 1) || pause == other.backoffAfter(id, 1) {
 			t.Fatalf("operation %d: the pause %v is not a function of the seed", id, pause)
 		}
 		if pause < 100*time.Millisecond || pause >= 300*time.Millisecond {
@@ -30,7 +30,7 @@ func TestJitterIsSeededAndBounded(t *testing.T) {
 			t.Errorf("pauses by quarter of their range: %v, want them even", quarters)
 		}
 	}
-	if pause := a.pause(1, 100); pause <= 0 {
+	if pause := a.backoffAfter(1, 100); pause <= 0 {
 		t.Errorf("pause after 100 retries: %v", pause)
 	}
 }
@@ -39,7 +39,7 @@ func TestRetryBudgetBoundsTheRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Clients, l.Retries, l.Backoff, l.RetryBudget = 100, 3, time.Millisecond, 0.1
-		s := &store{before: func(int, history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(int, history.Request) (history.Reply, bool) {
 			return history.Reply{Outcome: history.Fail, Err: errors.New("busy")}, true
 		}}
 		rep, _ := runLoad(t, s, l, time.Second)
@@ -64,11 +64,11 @@ func TestRetryBudgetIsCappedAtBucketSize(t *testing.T) {
 	}
 }
 
-func TestUsageRecordsWhenThePoolWasFull(t *testing.T) {
+func TestDispatcherRecordsHowLongAllClientsWereBusy(t *testing.T) {
 	for _, start := range []time.Duration{time.Second, time.Hour} {
 		d := newDispatcher(2, 2, 1)
 		for range 5 {
-			d.offer(item{}, 0, start)
+			d.offer(plannedOp{}, 0, start)
 		}
 		end := start + start/2
 		for range 4 {

@@ -22,9 +22,9 @@ import (
 
 // Scheduling parameters of the load generator; see raisePriority.
 const (
-	realTimePriority = 10 // lower than that of the link emulator
-	busyLimit        = 500 * time.Millisecond
-	niceness         = -10
+	realTimePriority      = 10 // lower than that of the link emulator
+	maxNonBlockingRunTime = 500 * time.Millisecond
+	niceness              = -10
 )
 
 // Serve is the main function of the load generator's process, "brownout _load". It returns the exit code when the
@@ -55,14 +55,14 @@ func Serve(dialers Dialers) int {
 
 // raisePriority gives this process a real-time priority until end is called. It is used for an open loop, which must
 // send on time: its clients represent separate machines, which the nodes and their noisy neighbours would not slow
-// down. If real-time scheduling is not permitted, or a thread runs for busyLimit without blocking, the process falls
+// down. If real-time scheduling is not permitted, or a thread runs for maxNonBlockingRunTime without blocking, the process falls
 // back to normal scheduling with a favourable nice value. A closed loop does not use it, because it has no schedule to
 // keep and would preempt the nodes for each reply.
 func raisePriority() (end func()) {
 	busy := make(chan os.Signal, 1)
 	over := make(chan struct{})
 	signal.Notify(busy, syscall.SIGXCPU)
-	if err := sched.RealTime(realTimePriority, busyLimit, false); err != nil {
+	if err := sched.RealTime(realTimePriority, maxNonBlockingRunTime, false); err != nil {
 		signal.Stop(busy)
 		warn(errors.Join(err, sched.Favour(niceness))) // some threads may already have the real-time priority
 		return func() {}
@@ -71,7 +71,7 @@ func raisePriority() (end func()) {
 	watch.Go(func() {
 		select {
 		case <-busy:
-			warn(fmt.Errorf("real-time priority dropped: a thread ran for %v without blocking", busyLimit))
+			warn(fmt.Errorf("real-time priority dropped: a thread ran for %v without blocking", maxNonBlockingRunTime))
 		case <-over:
 		}
 		warn(sched.Favour(niceness))
@@ -184,7 +184,7 @@ func (s *service) handleControl(c controlCall) (a controlReply, ok bool) {
 	case c.Verb == "stop":
 		s.stopJob()
 	case c.Verb == "end":
-		if err := s.endAt(c.End); err != nil {
+		if err := s.setEndTime(c.End); err != nil {
 			a.setError(err)
 		}
 	default:
@@ -201,14 +201,14 @@ func (s *service) stopJob() {
 	}
 }
 
-func (s *service) endAt(end time.Duration) error {
+func (s *service) setEndTime(end time.Duration) error {
 	s.mu.Lock()
 	p := s.pool
 	s.mu.Unlock()
 	if p == nil {
 		return ErrNotRunning
 	}
-	return p.endAt(end)
+	return p.setEndTime(end)
 }
 
 // runJob performs a call that may take long, and stores its result in a.
@@ -230,7 +230,7 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 	switch c.Verb {
 	case "dial": // open has already created the clients
 	case "first":
-		a.First, err = s.pool.firstWrite(ctx, c.Within)
+		a.First, err = s.pool.sendFirstWrite(ctx, c.Within)
 	case "preload":
 		err = s.pool.preload(ctx, d, notify)
 	case "calibrate":

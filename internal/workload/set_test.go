@@ -113,8 +113,8 @@ func (s *setStore) Do(_ context.Context, req history.Request) history.Reply {
 	return rep
 }
 
-// recordRun runs a plan's load against a store and writes the run directory.
-func recordRun(t *testing.T, dir string, pl plan.Plan, d Dialer) {
+// runLoadAndWriteRunDir runs a plan's load against a store and writes the run directory.
+func runLoadAndWriteRunDir(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -132,7 +132,7 @@ func recordRun(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	must(err)
 	report, err := p.run(t.Context(), sleepUntil, nil)
 	must(err)
-	_, err = p.finalReads(t.Context(), d, p.written.keys(), time.Second, nil)
+	_, err = p.finalReads(t.Context(), d, p.writtenBitmap.keys(), time.Second, nil)
 	must(errors.Join(err, p.rec.End(), os.WriteFile(spec.Spool, spool.Bytes(), 0o644), writeHistory(spec)))
 	quiet := run.HostData{ForeignCPU: new(0.0), StolenCPU: new(0.0)}
 	for name, lines := range map[string][]any{
@@ -153,7 +153,7 @@ func recordRun(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	}
 }
 
-func TestCustomWorkloadIsGeneratedAndJudged(t *testing.T) {
+func TestCustomWorkloadRunsAndGetsVerdictFromItsChecker(t *testing.T) {
 	before := catalog.Workloads
 	catalog.Workloads = append(slices.Clone(before), setWorkload)
 	kinds := history.Kinds
@@ -188,7 +188,7 @@ func TestCustomWorkloadIsGeneratedAndJudged(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
 			tt.store.sets = map[string][]history.Data{}
-			synctest.Test(t, func(t *testing.T) { recordRun(t, dir, pl, tt.store) })
+			synctest.Test(t, func(t *testing.T) { runLoadAndWriteRunDir(t, dir, pl, tt.store) })
 			res, err := judge.Judge(t.Context(), os.DirFS(dir), judge.Options{})
 			if err != nil || res.Verdict != tt.verdict || res.Reason != tt.reason || len(res.Checks) != 1 {
 				t.Fatalf("%s (%s): %s; checks %+v, error %v", res.Verdict, res.Reason, res.Why, res.Checks, err)

@@ -54,7 +54,7 @@ type Route struct {
 }
 
 // routedToReplicas returns the spec for the reads that check durability. If s.Replicas is set, they bypass the proxies.
-func (s Spec) atReplicas() Spec {
+func (s Spec) routedToReplicas() Spec {
 	if r := s.Replicas; r != nil {
 		s.Endpoints = r.Endpoints
 		s.Options = r.Options

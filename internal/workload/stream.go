@@ -93,7 +93,7 @@ type Stream struct {
 	arrivalTime int64
 	space       keySpace
 	zipf        map[float64][]float64 // cumulative weights of the keys, unnormalized, by exponent
-	shaper      *shaper               // nil if the load does not change over time
+	shaper      *arrivalShaper        // nil if the load does not change over time
 	arrivals    *rand.Rand
 	keys        *rand.Rand
 	mix         *rand.Rand
@@ -127,7 +127,7 @@ func NewStream(l plan.Load, runSeed uint64) *Stream {
 	}
 	s.buildZipfTable(l.Zipf)
 	if l.Entries != nil && !l.NeedsMax() {
-		s.shaper = &shaper{schedule: l.Schedule(0), layers: seed.Stream(runSeed, "layers")}
+		s.shaper = &arrivalShaper{schedule: l.Schedule(0), layers: seed.Stream(runSeed, "layers")}
 		for _, e := range l.Entries {
 			s.buildZipfTable(e.Zipf)
 		}
@@ -143,7 +143,7 @@ func (s *Stream) buildZipfTable(exponent float64) {
 	weights := make([]float64, s.load.Keys)
 	sum := 0.0
 	for i := range weights {
-		sum += exp(-exponent * log(float64(i+1)))
+		sum += portableExp(-exponent * portableLog(float64(i+1)))
 		weights[i] = sum
 	}
 	s.zipf[exponent] = weights
@@ -163,7 +163,7 @@ func (s *Stream) Next() plan.Row {
 	case s.load.Rate > 0:
 		row.Due = math.Round(float64(s.nextArrival()) / s.load.Rate)
 		if s.load.Thin != nil || s.load.Turns != nil {
-			row.Due = float64(adjustedDue(time.Duration(row.Due), s.load))
+			row.Due = float64(adjustedDueTime(time.Duration(row.Due), s.load))
 		}
 	default:
 		row.Due = float64(s.nextArrival()) / 1e9
@@ -176,7 +176,7 @@ func (s *Stream) drawRow(mix []plan.Share, space keySpace) plan.Row {
 	kind := s.drawKind(mix)
 	first := s.drawKey(space)
 	if s.compose == nil {
-		return s.row(s.op, kind, keyName(first))
+		return s.buildRow(s.op, kind, keyName(first))
 	}
 	last := first
 	req := s.compose(catalog.Draw{ID: s.op, Kind: history.Kind(kind), Key: keyName(first), More: func() string {
@@ -189,8 +189,8 @@ func (s *Stream) drawRow(mix []plan.Share, space keySpace) plan.Row {
 	return plan.Row{Op: s.op, Kind: kind, Key: req.Key, Data: string(req.Data)}
 }
 
-// row returns an operation with the workload's payload, without its due time.
-func (s *Stream) row(id int64, kind, key string) plan.Row {
+// buildRow returns an operation with the workload's payload, without its due time.
+func (s *Stream) buildRow(id int64, kind, key string) plan.Row {
 	req := s.workload.Stream(id, history.Kind(kind), key)
 	return plan.Row{Op: id, Kind: kind, Key: key, Value: req.Value, Data: string(req.Data)}
 }
@@ -198,7 +198,7 @@ func (s *Stream) row(id int64, kind, key string) plan.Row {
 // nextArrival draws an exponentially distributed gap and returns the time of the next arrival, in units of 1e-9 of the
 // mean gap.
 func (s *Stream) nextArrival() int64 {
-	s.arrivalTime += int64(math.Round(float64(-1e9 * log(randUnit(s.arrivals)))))
+	s.arrivalTime += int64(math.Round(float64(-1e9 * portableLog(randUnit(s.arrivals)))))
 	return s.arrivalTime
 }
 
@@ -295,10 +295,10 @@ const (
 	ln2Lo = 1.90821492927058770002e-10
 )
 
-// log returns the natural logarithm of a positive finite x, to within 1 ulp
+// portableLog returns the natural logarithm of a positive finite x, to within 1 ulp
 // (FreeBSD's e_log.c). Unlike [math.Log] it is the same on every processor: the
 // conversions forbid fused multiply-add.
-func log(x float64) float64 {
+func portableLog(x float64) float64 {
 	f, ki := math.Frexp(x)
 	if f < math.Sqrt2/2 {
 		f *= 2
@@ -322,9 +322,9 @@ func log(x float64) float64 {
 	return float64(k*ln2Hi) - ((half - (float64(s*(half+t1+t2)) + float64(k*ln2Lo))) - f)
 }
 
-// exp returns e^x for -700 < x < 700 to within a few ulp, the same on every
+// portableExp returns e^x for -700 < x < 700 to within a few ulp, the same on every
 // processor: a Taylor series on |r| <= ln2/2, scaled by a power of two.
-func exp(x float64) float64 {
+func portableExp(x float64) float64 {
 	k := math.Floor(float64(x/math.Ln2) + 0.5)
 	r := x - float64(k*ln2Hi)
 	r -= float64(k * ln2Lo)

@@ -13,39 +13,39 @@ import (
 // An arrivalShaper draws the arrival times of a load that changes over time (one with [plan.Load.Entries]). Each time
 // slot of the schedule gets exactly its requested number of operations, at uniformly random times. That is a Poisson
 // process without the variance of its count, which is 6 % in a second at 300 operations a second.
-type shaper struct {
-	schedule *plan.Schedule
-	slot     plan.Slot
-	carry    float64         // fraction of an operation that is carried over from earlier slots
-	dueTimes []time.Duration // sorted due times of the slot's operations
-	taken    int
-	layers   *rand.Rand
-	steps    int64 // a measure of the work done so far: the number of slots and their layers visited
+type arrivalShaper struct {
+	schedule  *plan.Schedule
+	slot      plan.Slot
+	carry     float64         // fraction of an operation that is carried over from earlier slots
+	dueTimes  []time.Duration // sorted due times of the slot's operations
+	nextIndex int
+	layers    *rand.Rand
+	steps     int64 // a measure of the work done so far: the number of slots and their layers visited
 }
 
 // advance moves on to a slot that has an operation left. It returns false if s.steps exceeds limit first.
-func (s *shaper) advance(arrivals *rand.Rand, limit int64) bool {
-	for s.taken == len(s.dueTimes) && s.steps <= limit {
+func (s *arrivalShaper) advance(arrivals *rand.Rand, limit int64) bool {
+	for s.nextIndex == len(s.dueTimes) && s.steps <= limit {
 		s.slot = s.schedule.Next()
 		s.steps += 1 + int64(len(s.slot.Layers))
 		length := s.slot.End - s.slot.Start
 		s.carry += s.slot.Rate * float64(length) / 1e9
 		s.dueTimes = s.dueTimes[:0]
-		s.taken = 0
+		s.nextIndex = 0
 		for ; s.carry >= 0.5; s.carry-- {
 			s.dueTimes = append(s.dueTimes, s.slot.Start+time.Duration(arrivals.Uint64()%uint64(length)))
 		}
 		slices.Sort(s.dueTimes)
 	}
-	return s.taken < len(s.dueTimes)
+	return s.nextIndex < len(s.dueTimes)
 }
 
 // next returns the due time of the next operation, and sets s.slot to that operation's time slot.
-func (s *shaper) firstUnrecordedAttempt(arrivals *rand.Rand) time.Duration {
+func (s *arrivalShaper) next(arrivals *rand.Rand) time.Duration {
 	s.advance(arrivals, math.MaxInt64)
 	s.steps += int64(len(s.slot.Layers))
-	s.taken++
-	return s.dueTimes[s.taken-1]
+	s.nextIndex++
+	return s.dueTimes[s.nextIndex-1]
 }
 
 // nextAt is [Stream.Next] for a closed loop. It applies the load changes that are active at the time now, which must
@@ -61,7 +61,7 @@ func (s *Stream) nextAt(now time.Duration) plan.Row {
 func (s *Stream) nextShaped() plan.Row {
 	var due time.Duration
 	if !s.load.Closed {
-		due = s.shaper.firstUnrecordedAttempt(s.arrivals)
+		due = s.shaper.next(s.arrivals)
 	}
 	s.op++
 	mix := s.load.Mix
@@ -95,12 +95,12 @@ func (s *Stream) nextShaped() plan.Row {
 }
 
 // retryRow returns the operation that retries row under the given id. Its value is different but has the same size.
-func (s *Stream) retry(row plan.Row, id int64) plan.Row {
+func (s *Stream) retryRow(row plan.Row, id int64) plan.Row {
 	if s.compose != nil {
 		req := history.Request{Kind: history.Kind(row.Kind), Key: row.Key, Data: history.Data(row.Data)}
 		return plan.Row{Op: id, Kind: row.Kind, Key: row.Key, Data: string(s.workload.Retry(req, id).Data)}
 	}
-	again := s.row(id, row.Kind, row.Key)
+	again := s.buildRow(id, row.Kind, row.Key)
 	if size, ok := history.SizeOf(row.Value); ok {
 		again.Value = history.Sized(history.Kind(row.Kind), again.Value, size)
 	}

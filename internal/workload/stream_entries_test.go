@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestLoadEntriesChangeTheStreamRate(t *testing.T) {
+func TestScheduledBurstsAndRampsChangeTheOperationRate(t *testing.T) {
 	const s = time.Second
 	burst := plan.LoadEntry{Start: s, End: 3 * s, LoadChange: plan.LoadChange{Factor: 10}}
 	ramp := plan.LoadEntry{End: 4 * s, LoadChange: plan.LoadChange{Rate: 700}, Profile: &plan.Profile{Ramp: 2 * s}}
@@ -49,7 +49,7 @@ func TestLoadEntriesChangeTheStreamRate(t *testing.T) {
 	}
 }
 
-func TestALoadEntryChangesValuesAndKeys(t *testing.T) {
+func TestScheduledLoadChangeSetsValueSizeAndKeyDistribution(t *testing.T) {
 	l := plan.Load{Keys: 10, Dist: "uniform", Rate: 1000, ValueSize: 64, Mix: []plan.Share{{Kind: "get", P: 1}}}
 	l.Entries = []plan.LoadEntry{{End: time.Second, LoadChange: plan.LoadChange{
 		Mix: []plan.Share{{Kind: "put", P: 1}}, ValueSize: 4096, Dist: plan.HotDist, Hot: 0.9,
@@ -60,7 +60,7 @@ func TestALoadEntryChangesValuesAndKeys(t *testing.T) {
 		if row.Key == plan.HotKey {
 			hot++
 		}
-		for _, token := range []string{row.Value, stream.retry(row, row.Op+history.Again).Value} {
+		for _, token := range []string{row.Value, stream.retryRow(row, row.Op+history.Again).Value} {
 			raw := padding.OnWire(history.Put, token)
 			if len(raw) != 4096 || padding.Short(raw) != token || padding.Short(raw[:64]) == token {
 				t.Fatalf("%q has %d bytes, or does not survive only when whole", token, len(raw))

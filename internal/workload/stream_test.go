@@ -20,7 +20,7 @@ var testLoad = plan.Load{
 }
 
 // The bytes of a plan must not change with the Go release, the processor or a refactoring of the stream.
-func TestStreamMatchesGoldenDigest(t *testing.T) {
+func TestOperationStreamMatchesGoldenDigest(t *testing.T) {
 	l := testLoad
 	l.Zipf = 1.2
 	got := Describe(l, 42)
@@ -35,7 +35,7 @@ func TestStreamMatchesGoldenDigest(t *testing.T) {
 	}
 }
 
-func TestDigestCoversRowsAsJSON(t *testing.T) {
+func TestStreamDigestEqualsSHA256OfJSONEncodedOperations(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*plan.Load)
@@ -62,7 +62,7 @@ func TestDigestCoversRowsAsJSON(t *testing.T) {
 	}
 }
 
-func TestRelativeAndAbsoluteRatesProduceSameStream(t *testing.T) {
+func TestRelativeAndAbsoluteRatesProduceSameOperations(t *testing.T) {
 	abs, rel := testLoad, testLoad
 	rel.Rate, rel.OfMax = 0, 0.5
 	a, r := NewStream(abs, 3), NewStream(rel, 3)
@@ -77,9 +77,9 @@ func TestRelativeAndAbsoluteRatesProduceSameStream(t *testing.T) {
 	}
 }
 
-func TestStreamHasConfiguredDistribution(t *testing.T) {
+func TestOperationStreamFollowsConfiguredKeyMixAndArrivalDistributions(t *testing.T) {
 	const n = 200_000
-	within := func(t *testing.T, what string, got, p float64) {
+	assertFrequency := func(t *testing.T, what string, got, p float64) {
 		t.Helper()
 		if sigma := math.Sqrt(n * p * (1 - p)); math.Abs(got-n*p) > 4.5*sigma {
 			t.Errorf("%s: %.0f of %d, want %.0f ± %.0f", what, got, n, n*p, sigma)
@@ -105,7 +105,7 @@ func TestStreamHasConfiguredDistribution(t *testing.T) {
 				}
 			}
 			for _, share := range l.Mix {
-				within(t, share.Kind, kinds[share.Kind], share.P)
+				assertFrequency(t, share.Kind, kinds[share.Kind], share.P)
 			}
 			var norm float64
 			for i := range l.Keys {
@@ -116,9 +116,9 @@ func TestStreamHasConfiguredDistribution(t *testing.T) {
 				if dist == "zipf" {
 					p = math.Pow(float64(i+1), -l.Zipf) / norm
 				}
-				within(t, "k"+strconv.Itoa(i), keys["k"+strconv.Itoa(i)], p)
+				assertFrequency(t, "k"+strconv.Itoa(i), keys["k"+strconv.Itoa(i)], p)
 			}
-			within(t, "gaps below the median", short, 0.5)
+			assertFrequency(t, "gaps below the median", short, 0.5)
 			if mean := last / n; math.Abs(mean*l.Rate/1e9-1) > 4.5/math.Sqrt(n) {
 				t.Errorf("mean gap = %v ns, want %v", mean, 1e9/l.Rate)
 			}
@@ -130,19 +130,19 @@ func TestStreamHasConfiguredDistribution(t *testing.T) {
 	}
 }
 
-func TestLogAndExpAgreeWithTheLibrary(t *testing.T) {
+func TestPortableLogAndExpAgreeWithMathPackage(t *testing.T) {
 	for i := range 100_000 {
 		x := float64(i+1) / 777
-		if got, want := log(x), math.Log(x); math.Abs(got-want) > 4e-16*math.Max(1, math.Abs(want)) {
+		if got, want := portableLog(x), math.Log(x); math.Abs(got-want) > 4e-16*math.Max(1, math.Abs(want)) {
 			t.Fatalf("log(%v) = %v, want %v", x, got, want)
 		}
-		if got, want := exp(-x), math.Exp(-x); math.Abs(got-want) > 1e-14*want {
+		if got, want := portableExp(-x), math.Exp(-x); math.Abs(got-want) > 1e-14*want {
 			t.Fatalf("exp(%v) = %v, want %v", -x, got, want)
 		}
 	}
 }
 
-func TestCheckReportsInvalidLoadFields(t *testing.T) {
+func TestLoadValidationReportsInvalidFields(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*plan.Load)

@@ -9,22 +9,22 @@ import (
 	"brownout/internal/plan"
 )
 
-// adjustedDue adjusts the due time of an open-loop operation for load shedding (load.thin) and time slices. due is the
+// adjustedDueTime adjusts the due time of an open-loop operation for load shedding (load.thin) and time slices. due is the
 // time at which the operation would be due at the full rate and without pauses.
-func adjustedDue(due time.Duration, l plan.Load) time.Duration {
+func adjustedDueTime(due time.Duration, l plan.Load) time.Duration {
 	if l.Turns == nil {
-		return thinnedDue(due, l.Thin)
+		return dueTimeAfterShedding(due, l.Thin)
 	}
 	thins := slices.Clone(l.Thin)
 	for i := range thins {
 		thins[i].At = l.Turns.Offered(thins[i].At)
 	}
-	return l.Turns.When(thinnedDue(due, thins))
+	return l.Turns.When(dueTimeAfterShedding(due, thins))
 }
 
-// thinnedDue adjusts the due time of an open-loop operation for the load shedding of load.thin fixes. The stream keeps
+// dueTimeAfterShedding adjusts the due time of an open-loop operation for the load shedding of load.thin fixes. The stream keeps
 // its operations, and only their due times are stretched.
-func thinnedDue(due time.Duration, thins []plan.Thin) time.Duration {
+func dueTimeAfterShedding(due time.Duration, thins []plan.Thin) time.Duration {
 	at := time.Duration(0)
 	share := 1.0
 	for _, t := range thins {
@@ -39,8 +39,8 @@ func thinnedDue(due time.Duration, thins []plan.Thin) time.Duration {
 	return at + time.Duration(math.Round(float64(due)/share))
 }
 
-// shareAt returns the share of the load that is offered at the time now, and the time until which that share applies.
-func shareAt(now time.Duration, thins []plan.Thin, end time.Duration) (share float64, until time.Duration) {
+// offeredShareAt returns the share of the load that is offered at the time now, and the time until which that share applies.
+func offeredShareAt(now time.Duration, thins []plan.Thin, end time.Duration) (share float64, until time.Duration) {
 	share = 1
 	for _, t := range thins {
 		if t.At > now {
@@ -65,7 +65,7 @@ func (l *load) waitUntilActive(ctx context.Context, slot int) {
 				continue
 			}
 		}
-		share, until := shareAt(now, l.spec.Load.Thin, l.spec.End)
+		share, until := offeredShareAt(now, l.spec.Load.Thin, l.spec.End)
 		active := max(1, int(share*float64(l.spec.Load.Clients)))
 		if now >= l.spec.End || slot < active || sleepUntil(ctx, l.clock.Time(until)) != nil {
 			return

@@ -33,14 +33,14 @@ func TestLoadSheddingSendsSameOperationsAtLowerRate(t *testing.T) {
 	}
 	// If the rate is a share of the calibrated maximum, load shedding applies once the absolute rate is known.
 	spec := Spec{Load: plan.Load{OfMax: 0.5, Thin: thin.Thin}, Rate: 100}
-	if got := spec.due(plan.Row{Due: 250}); got != 3*time.Second {
+	if got := spec.dueTime(plan.Row{Due: 250}); got != 3*time.Second {
 		t.Errorf("the 250th of 100/s is due at %v, want 3s", got)
 	}
 	for _, tt := range []struct {
 		now, until time.Duration
 		share      float64
 	}{{0, 2 * time.Second, 1}, {3 * time.Second, 4 * time.Second, 0.5}, {5 * time.Second, 9 * time.Second, 0.1}} {
-		if share, until := shareAt(tt.now, thin.Thin, 9*time.Second); share != tt.share || until != tt.until {
+		if share, until := offeredShareAt(tt.now, thin.Thin, 9*time.Second); share != tt.share || until != tt.until {
 			t.Errorf("at %v: %v until %v, want %v until %v", tt.now, share, until, tt.share, tt.until)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-func TestTransactionStream(t *testing.T) {
+func TestTransactionsAreDeterministicAndAppendUniqueValuesToBoundedLists(t *testing.T) {
 	w, _ := catalog.Named(catalog.Transactions)
 	requestOf := func(row plan.Row) history.Request { return history.Request{Data: history.Data(row.Data)} }
 	for _, dist := range []string{"uniform", "sequential", plan.HotDist} {
@@ -29,7 +29,7 @@ func TestTransactionStream(t *testing.T) {
 				t.Fatalf("%s: one seed gives %v and %v", dist, row, other)
 			}
 			first := requestOf(row)
-			retry := requestOf(stream.retry(row, row.Op+history.Again))
+			retry := requestOf(stream.retryRow(row, row.Op+history.Again))
 			lists := w.Writes(first)
 			if !slices.IsSorted(lists) || !slices.Equal(lists, w.Writes(retry)) ||
 				history.Kind(row.Kind).IsRead() != (lists == nil) {
@@ -59,10 +59,10 @@ func TestTransactionStream(t *testing.T) {
 	}
 }
 
-func TestFinalReadsRereadKeysOfInDoubtTransactionUntilStable(t *testing.T) {
+func TestFinalReadsRereadKeysOfInDoubtTransactionUntilUnchanged(t *testing.T) {
 	for outcome, wantReads := range map[history.Outcome]int{history.OK: 2, history.Unknown: 6} {
 		// The transaction commits after the first read of one of its two lists.
-		s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(n int, _ history.Request) (history.Reply, bool) {
 			list := []int64{10}[:min(n-1, 1)]
 			return history.Reply{Outcome: history.OK, Data: catalog.Encode(payload.Committed{Reads: [][]int64{list}})}, true
 		}}

@@ -42,8 +42,8 @@ type version struct {
 	appliedBy int64  // a time by which the write had taken effect; MaxInt64 if unknown
 }
 
-// key returns the state of a key, and creates it if necessary. The caller must hold v.mu.
-func (v *versionTracker) key(name string) *keyVersions {
+// versionsOf returns the state of a key, and creates it if necessary. The caller must hold v.mu.
+func (v *versionTracker) versionsOf(name string) *keyVersions {
 	k := v.keys[name]
 	if k == nil {
 		k = &keyVersions{latest: []version{{appliedBy: math.MinInt64}}, lastAck: math.MinInt64}
@@ -52,9 +52,9 @@ func (v *versionTracker) key(name string) *keyVersions {
 	return k
 }
 
-// find returns the index in k.latest of the write that produced a value, or -1. For "v1+a2" that is the append of
+// indexOfValue returns the index in k.latest of the write that produced a value, or -1. For "v1+a2" that is the append of
 // "+a2".
-func (k *keyVersions) find(value *string) int {
+func (k *keyVersions) indexOfValue(value *string) int {
 	var last string
 	if value != nil {
 		last = (*value)[max(0, strings.LastIndexByte(*value, '+')):]
@@ -69,7 +69,7 @@ func (v *versionTracker) begin(key, value string) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	k := v.key(key)
+	k := v.versionsOf(key)
 	k.latest = append(k.latest[max(0, len(k.latest)-maxVersions):], version{value, math.MaxInt64})
 }
 
@@ -98,7 +98,7 @@ func (v *versionTracker) noteOutcome(op *history.Op) {
 
 // observe records that a value existed at or before the time by, and reports whether the value can be the latest.
 func (k *keyVersions) observe(value *string, by int64) bool {
-	i := k.find(value)
+	i := k.indexOfValue(value)
 	if i >= 0 {
 		k.latest[i].appliedBy = min(k.latest[i].appliedBy, by)
 	}
@@ -113,7 +113,7 @@ func (v *versionTracker) isCurrent(read *history.Op) bool {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	k := v.key(read.Key)
+	k := v.versionsOf(read.Key)
 	current := k.observe(read.Result, read.Return)
 	// A write that was acknowledged during the read may have replaced the value, so the key is not stale in that case.
 	k.stale = !current && k.lastAck < read.Call
@@ -127,7 +127,7 @@ func (v *versionTracker) isStale(key string) bool {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.key(key).stale
+	return v.versionsOf(key).stale
 }
 
 // rereadDue reports whether a key may be read now. It is false for a stale key that was read recently.
@@ -137,6 +137,6 @@ func (v *versionTracker) rereadDue(key string, now time.Duration) bool {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	k := v.key(key)
+	k := v.versionsOf(key)
 	return !k.stale || now-k.lastRead >= rereadInterval
 }

@@ -20,10 +20,10 @@ func (s *failingChecker) Add(*history.Op) (string, bool) {
 }
 
 // The violation must be reported immediately, while another operation is still in flight.
-func TestAViolationEndsTheLoad(t *testing.T) {
+func TestConsistencyViolationIsReportedAtOnceAndStopsTheLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const stuck = 700 * time.Millisecond
-		s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {
+		s := &store{intercept: func(n int, _ history.Request) (history.Reply, bool) {
 			if n == 1 {
 				time.Sleep(stuck)
 			}
