@@ -132,13 +132,13 @@ func TestReadBeforeWriteRevealsLostWriteEvenIfKeyIsOverwritten(t *testing.T) {
 		{name: "closed loop", closed: true, script: restart(300 * time.Millisecond)},
 		{name: "restart after the timeout", script: restart(2 * time.Second)},
 		{
-			name: "failover that only clients see", spec: AuditSpec{Replicated: true},
+			name: "failover that the supervisor does not report", spec: AuditSpec{Replicated: true},
 			script: func(s *crashingStore, a *lossAudit) {
 				a.handleNotice(Notice{Faulty: true})
 				s.runAfter(crash, func() { s.leader = "n2" })
 			},
 		},
-		{name: "silent failover", spec: AuditSpec{EveryWrite: true}, script: func(_ *crashingStore, a *lossAudit) {
+		{name: "failover that neither clients nor supervisor can observe", spec: AuditSpec{EveryWrite: true}, script: func(_ *crashingStore, a *lossAudit) {
 			a.handleNotice(Notice{Loss: true})
 		}},
 		{name: "stale reads", spec: AuditSpec{Lagging: true, Converge: true}, script: func(s *crashingStore, a *lossAudit) {

@@ -45,7 +45,7 @@ func TestInitialWriteReportsRefusalAndWhetherReplicaHasTheData(t *testing.T) {
 		{"the replica has what the proxy wrote", proxiedStore{shared, shared}, "", true},
 		{"the proxy keeps its data elsewhere", proxiedStore{&store{}, &store{}}, "", false},
 		{"writes are refused at first", proxiedStore{refusing(5), &store{}}, "", false},
-		{"writes are refused for good", proxiedStore{refusing(1 << 30), &store{}}, "read-only", false},
+		{"writes are always refused", proxiedStore{refusing(1 << 30), &store{}}, "read-only", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			spec := Spec{

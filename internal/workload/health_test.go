@@ -13,15 +13,15 @@ func TestStoreIsHealthyOnlyAfterConsecutiveSuccessfulRequests(t *testing.T) {
 		want     Health
 	}{
 		{"no request", "", time.Second, Health{}},
-		{"a streak", "wwrwwwwww", time.Millisecond, Health{Served: true, Steady: true}},
+		{"enough consecutive successful writes", "wwrwwwwww", time.Millisecond, Health{Served: true, Steady: true}},
 		{"too few writes", "wrrrrrrrrrrr", time.Millisecond, Health{Served: true}},
-		{"a slow load", "wrw", 300 * time.Millisecond, Health{Served: true, Steady: true}},
+		{"few requests that all succeed over a long time", "wrw", 300 * time.Millisecond, Health{Served: true, Steady: true}},
 		{"one shard hangs", "wwhwwwwwwwwwwww", time.Millisecond, Health{Served: true}},
 		{"one shard fails", "wwwfwwwwfwwwfww", time.Millisecond, Health{Served: true}},
-		{"a recovery", "hffwwwwwwww", time.Millisecond, Health{Served: true, Steady: true}},
-		{"a read-only store", "rfrfr", time.Millisecond, Health{}},
-		{"a read-only load", "rrr", 300 * time.Millisecond, Health{Served: true, Steady: true}},
-		{"an outage", "ffff", time.Second, Health{}},
+		{"failures followed by enough successful writes", "hffwwwwwwww", time.Millisecond, Health{Served: true, Steady: true}},
+		{"reads succeed and other requests fail", "rfrfr", time.Millisecond, Health{}},
+		{"only reads, which all succeed", "rrr", 300 * time.Millisecond, Health{Served: true, Steady: true}},
+		{"all requests fail", "ffff", time.Second, Health{}},
 	} {
 		var s successStreak
 		const since = time.Second

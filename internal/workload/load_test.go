@@ -582,7 +582,7 @@ func TestErrorTextIsOneLineOfBoundedLength(t *testing.T) {
 		{"an empty error", "", "no reason given"},
 		{"several lines", "a\n\tb\r\nc", "a b c"},
 		{"text that is not UTF-8", "a\xff", "a?"},
-		{"a long one, cut within a character", strings.Repeat("x", 199) + "éé", strings.Repeat("x", 199) + "…"},
+		{"a long error truncated inside a multi-byte character", strings.Repeat("x", 199) + "éé", strings.Repeat("x", 199) + "…"},
 	} {
 		if got := errorText(errors.New(tt.in)); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)

@@ -14,9 +14,9 @@ func TestProcScalerAdjustsGOMAXPROCSToCPUUse(t *testing.T) {
 		{"a saturated event loop", 2, 1, 100, 0, 0.95, 2},
 		{"a retry storm", 2, 1, 1, 100, 0.8, 2},
 		{"a closed loop on two CPUs", 2, 1, 0, 0, 1, 1},
-		{"a closed loop on many", 16, 1, 0, 0, 3, 4},
+		{"a closed loop on 16 CPUs", 16, 1, 0, 0, 3, 4},
 		{"one CPU", 1, 1, 0, 100, 1, 1},
-		{"after a burst", 16, 8, 0, 100, 0.5, 1},
+		{"low CPU use after a burst", 16, 8, 0, 100, 0.5, 1},
 	} {
 		s := procScaler{cpus: tt.cpus, procs: tt.procs}
 		for range 3 * scaleDownIntervals {

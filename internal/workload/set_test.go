@@ -181,9 +181,9 @@ func TestCustomWorkloadRunsAndGetsVerdictFromItsChecker(t *testing.T) {
 		verdict run.Verdict
 		reason  run.Reason
 	}{
-		{"correct", &setStore{}, run.Pass, run.Held},
-		{"loses an element", &setStore{addToDrop: 50}, run.Violation, run.CheckFailed},
-		{"cannot be read", &setStore{refusedKind: "members"}, run.Inconclusive, run.Undecided},
+		{"store is correct", &setStore{}, run.Pass, run.Held},
+		{"store loses an element", &setStore{addToDrop: 50}, run.Violation, run.CheckFailed},
+		{"store refuses all reads", &setStore{refusedKind: "members"}, run.Inconclusive, run.Undecided},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -19,11 +19,11 @@ func TestScheduledBurstsAndRampsChangeTheOperationRate(t *testing.T) {
 		load plan.Load
 		want [4]float64 // number of operations in each second
 	}{
-		"burst":   {plan.Load{Entries: []plan.LoadEntry{burst}}, [4]float64{300, 3000, 3000, 300}},
-		"ramp":    {plan.Load{Entries: []plan.LoadEntry{ramp}}, [4]float64{400, 600, 700, 700}},
-		"flap":    {plan.Load{Entries: []plan.LoadEntry{flap}}, [4]float64{300, 3000, 300, 300}},
-		"overlap": {plan.Load{Entries: []plan.LoadEntry{ramp, burst}}, [4]float64{400, 6000, 7000, 700}},
-		"thinned": {
+		"burst":                          {plan.Load{Entries: []plan.LoadEntry{burst}}, [4]float64{300, 3000, 3000, 300}},
+		"ramp":                           {plan.Load{Entries: []plan.LoadEntry{ramp}}, [4]float64{400, 600, 700, 700}},
+		"burst that switches on and off": {plan.Load{Entries: []plan.LoadEntry{flap}}, [4]float64{300, 3000, 300, 300}},
+		"ramp overlapping a burst":       {plan.Load{Entries: []plan.LoadEntry{ramp, burst}}, [4]float64{400, 6000, 7000, 700}},
+		"burst with load shedding": {
 			plan.Load{Entries: []plan.LoadEntry{burst}, Thin: []plan.Thin{{At: 2 * s, To: 0.5}}},
 			[4]float64{300, 3000, 1500, 150},
 		},

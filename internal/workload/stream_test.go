@@ -41,7 +41,7 @@ func TestStreamDigestEqualsSHA256OfJSONEncodedOperations(t *testing.T) {
 		change func(*plan.Load)
 	}{
 		{"an absolute rate", func(*plan.Load) {}},
-		{"a share of the maximum", func(l *plan.Load) { l.Rate, l.OfMax = 0, 0.5 }},
+		{"a rate relative to the calibrated maximum", func(l *plan.Load) { l.Rate, l.OfMax = 0, 0.5 }},
 		{"a closed loop", func(l *plan.Load) { l.Rate, l.Closed = 0, true }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -148,15 +148,15 @@ func TestLoadValidationReportsInvalidFields(t *testing.T) {
 		change func(*plan.Load)
 		want   string
 	}{
-		{"a good load", func(*plan.Load) {}, ""},
+		{"a valid load", func(*plan.Load) {}, ""},
 		{"no keys", func(l *plan.Load) { l.Keys = 0 }, "keys: 0 is not in 1..10000000"},
 		{"an unknown distribution", func(l *plan.Load) { l.Dist = "normal" }, `dist: "normal" is not uniform, zipf, sequential or hot`},
 		{"zipf without an exponent", func(l *plan.Load) { l.Zipf = 0 }, "zipf: exponent 0 is not in (0, 10]"},
 		{
-			"an unknown kind", func(l *plan.Load) { l.Mix = []plan.Share{{Kind: "scan", P: 1}} },
+			"an unknown operation in the mix", func(l *plan.Load) { l.Mix = []plan.Share{{Kind: "scan", P: 1}} },
 			`mix: "scan" is not one of get, put, cas, append, delete, range`,
 		},
-		{"shares short of one", func(l *plan.Load) { l.Mix = []plan.Share{{Kind: "get", P: 0.5}} }, "mix: shares sum to 0.5, not 1"},
+		{"mix shares that sum to less than 1", func(l *plan.Load) { l.Mix = []plan.Share{{Kind: "get", P: 0.5}} }, "mix: shares sum to 0.5, not 1"},
 		{"no mix at all", func(l *plan.Load) { l.Mix = nil }, "mix: shares sum to 0, not 1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
