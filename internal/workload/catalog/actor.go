@@ -7,14 +7,14 @@ import (
 	"brownout/internal/history"
 )
 
-// An Actor is a client with state, such as a watcher, a lease holder or a consumer. It runs from the start of the load
-// until after the final reads. It must pause after a failure, and return when ctx ends.
+// An Actor is a long-lived background client with state, such as a watcher, a lease holder or a consumer. It runs from
+// the start of the load until after the final reads. It must pause after a failure, and return when ctx ends.
 type Actor func(ctx context.Context, s Session)
 
 // A Stage is the part of a run that an [Actor] is in.
 type Stage int
 
-// Stages, in order.
+// The stages of a run, in the order in which they occur.
 const (
 	Loading  Stage = iota // the scheduled operations run
 	Settling              // the load has ended, and the store recovers from its faults
@@ -30,16 +30,17 @@ type Session interface {
 	Send(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply)
 	// Record adds a result of Send to the history. Results must be recorded in the order of their calls.
 	Record(op *history.Op)
-	// Pin sends all further requests to a node. Until then they follow workload.endpoints.
+	// Pin sends all further requests to the given node. Until Pin is called, the scenario's workload.endpoints setting
+	// selects the node.
 	Pin(node string)
 	// Reconnect closes the client and continues as a new one, as after a crash of the application.
 	Reconnect(ctx context.Context) error
-	// Nodes returns the members that clients can reach.
+	// Nodes returns the names of the cluster members that clients can reach.
 	Nodes() []string
-	// Ledger returns the ledger that all clients of the load share.
+	// Ledger returns the record of undelivered queue messages, which all clients of the load share.
 	Ledger() *Ledger
 	Stage() Stage
-	// Now returns the time since the run's zero.
+	// Now returns the time since the start of the run's clock.
 	Now() time.Duration
 	// Sleep waits for d, and returns false if ctx has ended.
 	Sleep(ctx context.Context, d time.Duration) bool

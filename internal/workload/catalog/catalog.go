@@ -28,41 +28,46 @@ var Workloads = []Workload{
 // A Workload defines the operations, settings and actors of one kind of load. It is one row of [Workloads].
 type Workload struct {
 	Name string
-	Ops  []string // operation names, in the order of a plan's mix; a name means the same in every workload
+	// Ops lists the names of the scheduled operations, in the order of a plan's mix. A name has the same meaning in
+	// every workload.
+	Ops []string
 
 	Mix      []plan.Share // the default mix; nil for equal shares of Ops
-	Keys     int64        // the default number of keys; 0 to use the default of kv
-	Rate     float64      // the default operations per second; 0 to use the default of kv
+	Keys     int64        // the default number of keys; 0 to use the default of the kv workload
+	Rate     float64      // the default operations per second; 0 to use the default of the kv workload
 	Optional []string     // the Ops that are available only if the target lists them as supported
 	Settings []Setting
-	// Background lists the operations of the Actors and the derived latencies. Expectations can name them, but "all",
-	// the throughput and the diagnosis do not count them.
+	// Background lists the operations that the Actors send, and the names of derived latencies such as delivery.
+	// Expectations can refer to these names, but "all", the throughput and the diagnosis do not count them.
 	Background []string
 	// Actors returns the clients that run concurrently with the scheduled operations; it may be nil.
 	Actors func(l plan.Load, seed uint64) []Actor
 
-	// Stream returns the request of operation number id. The generator chooses kind, key and time. Stream must be a
-	// pure function, and what it writes must be unique to id: retries and crash recovery call it, too.
+	// Stream returns the request of operation number id. The generator chooses the kind, the key and the time. Stream
+	// must be a pure function, and the value that it writes must be unique to id, because retries and crash recovery
+	// call it too.
 	Stream func(id int64, kind history.Kind, key string) history.Request
 	// Compose returns the function that builds the requests of a load whose requests have several keys; it may be nil.
 	// That function is called once for each operation, in order. If Compose is set, Stream builds only probe requests.
 	Compose func(l plan.Load, random *rand.Rand) func(Draw) history.Request
-	// Retry returns a request of Compose with the values of another id. It must be a pure function.
+	// Retry returns a copy of a request from Compose whose written values belong to another id. It must be a pure
+	// function.
 	Retry func(req history.Request, id int64) history.Request
-	// Writes returns the keys that a request of Compose writes, for the final reads.
+	// Writes returns the keys that a request from Compose writes, so that the final reads can include them.
 	Writes func(req history.Request) []string
 	// Final returns the request that reads a written key after all faults are healed; it may be nil.
 	Final func(key string) history.Request
-	// First returns the test write that is sent before the timeline starts, for a workload without Final. Each attempt
-	// has a different id. It may be nil.
+	// First returns the test write that is sent before the timeline starts, for a workload whose Final is nil. Each
+	// attempt has a different id. First may be nil.
 	First func(l plan.Load, id int64) history.Request
 	// ReadFirst returns the request that reads back the write of First. It is nil if reading would remove the data, as
 	// in a queue.
 	ReadFirst func(write history.Request, reply history.Reply) history.Request
-	// Marker returns the given attempt of the marker write, which follows the final reads and which the Actors wait
-	// for; it may be nil.
+	// Marker returns the request for the given attempt of the marker write. The marker is a last write after the final
+	// reads, and the Actors read until they receive it. Marker may be nil.
 	Marker func(l plan.Load, try int) history.Request
-	// Exchange sends the operations of [Workload.Try] that depend on each other; it may be nil.
+	// Exchange sends a sequence of operations that depend on each other, such as a write and its read, on behalf of
+	// [Workload.Try]. It may be nil.
 	Exchange func(l plan.Load, send Send)
 	// Online returns a checker that runs during the load; it may be nil.
 	Online func() OnlineChecker
@@ -73,7 +78,7 @@ type Draw struct {
 	ID   int64
 	Kind history.Kind
 	Key  string
-	More func() string // draws another key from the same distribution
+	More func() string // returns another random key from the same distribution
 }
 
 // An OnlineChecker receives operations as they return and reports the first violation.
@@ -90,7 +95,7 @@ func Named(name string) (Workload, error) {
 	return Workloads[i], nil
 }
 
-// For returns the workload of a load that brownout generates, with the operations that the load itself defines.
+// For returns the workload of the load l. For an HTTP load, it adds the load's own request names to the operations.
 func For(l plan.Load) (Workload, error) {
 	w, err := Named(l.Kind)
 	if w.Name == plan.HTTPKind && l.HTTP != nil {
@@ -144,8 +149,8 @@ func (w Workload) DefaultMix(supported []string) (mix []plan.Share) {
 	return mix
 }
 
-// Write returns a request of the workload's first writing operation.
-// A workload that schedules only reads gets its first read.
+// Write returns a request for the workload's first operation that writes. If the workload schedules only reads, it
+// returns a request for the first read.
 func (w Workload) Write(key string) history.Request {
 	i := slices.IndexFunc(w.Ops, func(op string) bool { return !history.Kind(op).IsRead() })
 	return w.Stream(1, history.Kind(w.Ops[max(i, 0)]), key)

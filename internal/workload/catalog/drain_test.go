@@ -15,7 +15,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A simulation models a store, a load of 3 s and one actor's session, in virtual time.
+// A simulation models a store, a load of 3 s and the session of one watcher or consumer, in virtual time.
 type simulation struct {
 	catalog.Session
 	checker.Checker
@@ -40,7 +40,8 @@ func (s *simulation) Sleep(_ context.Context, d time.Duration) bool {
 	return true
 }
 
-// Stage returns the current stage. As a side effect it sends the load's next write, or the marker after the load.
+// Stage returns the current stage. As a side effect it sends the load's next write or, after the load, the marker write
+// that the watcher waits for.
 func (s *simulation) Stage() catalog.Stage {
 	switch {
 	case s.now < 3*time.Second:

@@ -18,7 +18,7 @@ func IsLease(kind history.Kind) bool {
 	return kind == Acquire || kind == Renew || kind == Release || kind == Inspect
 }
 
-// LeaseOf returns the payload of a lease request that this package made. The payload of an inspect is empty.
+// LeaseOf decodes the payload of a lease request that this package built. The result is empty for an inspect request.
 func LeaseOf(req history.Request) LeaseRequest {
 	return LeaseRequest{
 		Holder: payload.HolderOf(payload.Raw(req.Data)),

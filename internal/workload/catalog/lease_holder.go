@@ -16,13 +16,15 @@ import (
 )
 
 const (
-	// lockTick is the interval between acquire attempts. All holders of a lock use the same ticks, so they race when it
-	// is free.
+	// lockTick is the interval between attempts to acquire a lock. All holders of a lock try at the same instants
+	// (ticks), so they race for the lock when it is free.
 	lockTick = 100 * time.Millisecond
 	// Once a lock has kept its owner for soloTickPeriod ticks, only one holder tries to acquire it at every
-	// soloTickPeriod-th tick. A correct store may refuse all racing clients, but not a single client.
+	// soloTickPeriod-th tick. These attempts test availability: a correct store may refuse all racing clients, but must
+	// not refuse a single client.
 	soloTickPeriod = 4
-	// briefLeases is the number of consecutive leases that last only half a tick, so that the holders race more often.
+	// briefLeasesInARow is the number of consecutive leases that last only half a tick, so that the holders race more
+	// often.
 	briefLeases = 5
 	// renewRetryPause is the pause after a renewal that failed.
 	renewRetryPause = 20 * time.Millisecond
@@ -30,7 +32,8 @@ const (
 	handoverTimeout = 2 * time.Second
 )
 
-// A lockCoordinator coordinates the holders of one lock. It only shapes the load: no check relies on it.
+// A lockCoordinator decides when the clients that compete for one lock try to acquire it, and how their leases end. It
+// only shapes the load: no check relies on it.
 type lockCoordinator struct {
 	key        string
 	holders    int
@@ -38,8 +41,8 @@ type lockCoordinator struct {
 	liveLease  atomic.Value  // the name of the lease that a holder is renewing, or ""
 
 	mu                    sync.Mutex    // guards the fields below
-	pauseFrom, pauseUntil time.Duration // no holder acquires in this period
-	briefLeasesLeft       int           // number of brief leases left before the next full-length one
+	pauseFrom, pauseUntil time.Duration // the period in which no holder tries to acquire the lock
+	briefLeasesLeft       int           // the number of brief leases that remain before the next full-length lease
 	anyAbandoned          bool          // at least one lease was left to expire
 	yieldNext             bool          // the next holder whose lease expires leaves the lock to a successor
 }
@@ -99,8 +102,8 @@ func (c *lockCoordinator) shouldYield() bool {
 	return !c.yieldNext && c.holders > 1
 }
 
-// A holder competes for one lock. It renews and releases only the last lease that it was granted, since clients keep
-// the state of no other.
+// A leaseHolder is a client that competes for one lock. It renews and releases only the last lease that it was granted,
+// because the clients keep no state for earlier leases.
 type holder struct {
 	Session
 	lock         *lockCoordinator
@@ -112,11 +115,11 @@ type holder struct {
 	random       *rand.Rand
 }
 
-// A grant is a holder's record of a lease that it was granted.
+// A leaseGrant is a holder's record of a lease that it was granted.
 type grant struct {
 	name      string
 	ttl       time.Duration
-	renewedAt time.Duration // when its last acknowledged acquire or renewal was sent
+	renewedAt time.Duration // when the lease's last acknowledged acquire or renewal was sent
 }
 
 func (g *grant) expiry() time.Duration { return g.renewedAt + g.ttl }
@@ -144,8 +147,9 @@ func leaseActors(l plan.Load, runSeed uint64) (actors []Actor) {
 
 func (h *holder) run(ctx context.Context, s Session) {
 	h.Session = s
-	var expired *grant // an expired lease that is used once more when a successor has the lock
-	yieldTicks := 0    // remaining ticks in which the free lock is left to that successor
+	// expired is an expired lease that the holder tries to use once more when another holder has the lock.
+	var expired *grant
+	yieldTicks := 0 // the remaining ticks in which the holder leaves the free lock to another holder
 	for h.awaitTick(ctx) {
 		var g *grant
 		if expired == nil || yieldTicks <= 0 {
@@ -155,8 +159,8 @@ func (h *holder) run(ctx context.Context, s Session) {
 			if expired == nil {
 				continue
 			}
-			// Wait for a successor that knows that it holds the lock. One whose acquire timed out has no guarantee that
-			// the expired lease could violate.
+			// Wait for a successor that knows that it holds the lock. A successor whose acquire timed out has no
+			// guarantee that a use of the expired lease could violate.
 			switch name, ok := h.inspect(ctx); {
 			case ok && name == "":
 				yieldTicks--
@@ -234,7 +238,8 @@ func (h *holder) hold(ctx context.Context, g *grant) (leftToExpire bool) {
 	if !h.keepAlive(ctx, g, h.Now()+length) || end == endByExpiry {
 		return true
 	}
-	h.lock.pauseAcquires(0, h.Now()+handoverTimeout) // so that this holder can join the next race for the lock
+	// Pause the other holders, so that this holder can join the next race for the lock.
+	h.lock.pauseAcquires(0, h.Now()+handoverTimeout)
 	h.Do(ctx, h.request(Release, g), h.timeout)
 	h.inspect(ctx)
 	h.lock.pauseAcquires(0, h.Now())

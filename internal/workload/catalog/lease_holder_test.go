@@ -56,6 +56,8 @@ func (s *lockService) Do(_ context.Context, req history.Request, _ time.Duration
 	return op, history.Reply{Data: reply}
 }
 
+// currentHolder returns the name of the lease that holds the lock, or "" if the lock is free. It simulates one restart
+// of the store after 4 s.
 func (s *lockService) holder(key string) string {
 	if !s.restarted && s.Now() > 4*time.Second {
 		s.restarted = true
@@ -139,7 +141,7 @@ func TestDefaultLeaseWorkloadDetectsLockDefects(t *testing.T) {
 	}
 }
 
-// holdLocks runs the default holders against a store, and checks their history.
+// runHoldersAndCheck runs the default lease holders against a store with the given defect, and checks their history.
 func holdLocks(t *testing.T, defect string, runSeed uint64) []checker.Finding {
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 	defer cancel()

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// Operations that clients implement.
+// The kinds of operation that the clients of targets implement.
 const (
 	Range    = history.Range
 	Txn      = history.Txn
@@ -24,7 +24,7 @@ const (
 	Delivery = history.Delivery
 )
 
-// Payloads of the operations above.
+// The request and reply payloads of the operations above.
 type (
 	Query        = payload.Query
 	Answer       = payload.Answer
@@ -41,7 +41,7 @@ type (
 // Encode encodes a request or reply as a payload.
 func Encode(v any) history.Data { return payload.Encode(v) }
 
-// QueryOf returns the payload of a request that this package made.
+// QueryOf decodes the payload of a request that this package built as a [Query].
 func QueryOf(req history.Request) (q Query) {
 	_ = json.Unmarshal([]byte(req.Data), &q) // the payload is empty or valid JSON
 	return q

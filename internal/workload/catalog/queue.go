@@ -57,20 +57,20 @@ func enqueueRequest(id int64, _ history.Kind, key string) history.Request {
 	return history.Request{Kind: history.Enqueue, Key: key, Value: "v" + strconv.FormatInt(id, 10)}
 }
 
-// PullOf returns the payload of a dequeue that this package made.
+// PullOf decodes the payload of a dequeue request that this package built.
 func PullOf(req history.Request) (p payload.Pull) {
-	_ = json.Unmarshal([]byte(req.Data), &p) // this package encoded it, so it is valid
+	_ = json.Unmarshal([]byte(req.Data), &p) // This package encoded the payload, so it is valid JSON.
 	return p
 }
 
-// IDsOf returns the ids of an ack or nack, for a client whose ids are strings.
+// IDsOf returns the message ids in an ack or nack request, for a client whose message ids are strings.
 func IDsOf(req history.Request) []string {
 	var r payload.Receipt
-	_ = json.Unmarshal([]byte(req.Data), &r) // this package encoded it, so it is valid
+	_ = json.Unmarshal([]byte(req.Data), &r) // This package encoded the payload, so it is valid JSON.
 	return r.IDs
 }
 
-// pullFor returns the payload of a load's dequeues.
+// dequeuePayload returns the payload that all dequeue requests of a load carry.
 func pullFor(l plan.Load) payload.Pull {
 	return payload.Pull{
 		Max:          min(max(maxBatchBytes/max(l.ValueSize, 1), 1), 100),
@@ -79,8 +79,8 @@ func pullFor(l plan.Load) payload.Pull {
 	}
 }
 
-// deliveriesOf splits the messages in a dequeue reply into those that need an ack (held) and those without an id
-// (removed).
+// splitDeliveries splits the messages in a dequeue reply into two groups. The held messages have an id and need an ack.
+// The removed messages have no id, so the dequeue itself has consumed them.
 func deliveriesOf(rep history.Reply) (held, removed []payload.Raw) {
 	for item := range payload.Raw(rep.Data).Field("messages").Items() {
 		if id := item.Field("id"); id == "null" || id.Text() == "" {

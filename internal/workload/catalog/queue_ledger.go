@@ -9,9 +9,9 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A Ledger tracks the acknowledged messages that each queue has yet to deliver, so that a drain can end as soon as all
-// have arrived. No verdict depends on it. The producers and consumers of a load share one ledger; the zero value is
-// empty.
+// A Ledger tracks the acknowledged messages that each queue has yet to deliver, so that the consumers can stop reading
+// after the load as soon as all messages have arrived. No verdict depends on it. The producers and consumers of a load
+// share one ledger; the zero value is empty.
 type Ledger struct {
 	mu     sync.Mutex // guards queues and the fields of its values
 	queues map[string]*queueState

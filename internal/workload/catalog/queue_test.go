@@ -14,7 +14,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// A broker simulates a queue store, a load of 5 s and one worker's session, in virtual time.
+// A fakeBroker simulates a queue store, a load of 5 s and one consumer's session, in virtual time.
 type broker struct {
 	Session
 	checker.Checker

@@ -13,7 +13,8 @@ import (
 	"brownout/internal/seed"
 )
 
-// A worker is one of the competing consumers. It records each delivery before it acknowledges it.
+// A queueWorker is one of the consumers that compete for the messages of a queue. It records each delivery before it
+// acknowledges the delivery.
 type worker struct {
 	Session
 	ledger    *Ledger
@@ -70,8 +71,8 @@ func queueActors(l plan.Load, runSeed uint64) (actors []Actor) {
 	return actors
 }
 
-// queuesOf returns the queues that are assigned to worker i. Each queue has at least one worker, and each worker at
-// least one queue.
+// assignedQueues returns the queues that are assigned to worker i. Each queue has at least one worker, and each worker
+// has at least one queue.
 func queuesOf(i, workers, queues int) (keys []string) {
 	for n := i; n < max(workers, queues); n += workers {
 		keys = append(keys, "k"+strconv.Itoa(n%queues))
@@ -79,7 +80,7 @@ func queuesOf(i, workers, queues int) (keys []string) {
 	return keys
 }
 
-// consume takes messages until the drain begins.
+// consume takes messages from the given queues until the run reaches the [Draining] stage.
 func (w *worker) consume(ctx context.Context, keys []string) {
 	if len(keys) > 1 { // an empty queue must not delay the others
 		w.pull.WaitMS = 1
@@ -114,7 +115,7 @@ func (w *worker) drain(ctx context.Context, keys []string) {
 	w.timeout = max(w.timeout, 2*time.Second)
 	w.nackShare = 0
 	began := w.Now()
-	// A late redelivery restarts the proof that the queue is empty, so the timeout includes two ack timeouts.
+	// A late redelivery restarts the wait that proves the queue empty, so the timeout includes two ack timeouts.
 	idleTimeout := payload.StallAfter + 2*w.ackTimeout() + shortStallTimeout
 	for len(keys) > 0 && ctx.Err() == nil {
 		next := w.Now() + 2*fetchInterval
@@ -125,7 +126,8 @@ func (w *worker) drain(ctx context.Context, keys []string) {
 			}
 			w.ledger.withQueue(key, func(a *queueState) {
 				idle := w.Now() - max(began, a.lastProgress)
-				// A phantom message may follow the last outstanding one, so the worker keeps reading for a moment.
+				// A message that was never enqueued may follow the last outstanding message, so the worker keeps
+				// reading for a moment.
 				settled := len(a.outstanding) == 0 && (taken == 0 || idle > time.Second)
 				done = settled || a.drain.Covers(0) || idle > idleTimeout
 			})
@@ -168,8 +170,8 @@ func (w *worker) consumeBatch(ctx context.Context, key string) int {
 	return len(held) + len(removed)
 }
 
-// nackDue nacks the held messages that are due, or all of them during the drain. It also nacks early to keep most of
-// the client's prefetch capacity free.
+// nackDueBatches nacks the held messages that are due, or all of them during the drain. It also nacks early to keep
+// most of the client's prefetch capacity free.
 func (w *worker) nackDue(ctx context.Context) {
 	for len(w.heldBatches) > 0 && (w.pull.Drain || w.heldBatches[0].nackAt <= w.Now() || w.heldCount > w.pull.Max/4) {
 		h := w.heldBatches[0]

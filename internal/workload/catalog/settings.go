@@ -10,22 +10,23 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Form is the type of a [Setting].
+// A Form is the type of a [Setting]'s value.
 type Form int
 
-// Forms of a setting.
+// The types that a setting's value can have.
 const (
-	Count    Form = iota // an integer from Least to Most
-	Duration             // a duration from Least to Most nanoseconds
+	Count    Form = iota // an integer within the setting's range
+	Duration             // a duration within the setting's range, which is given in nanoseconds
 	Percent              // a percentage from 0% to 100%
-	Word                 // one of the strings in Words
+	Word                 // one of the setting's allowed words
 )
 
 // A Setting is a field of a scenario's workload section that only some workloads have.
 type Setting struct {
-	Name, Doc   string
-	Form        Form
-	Default     string // in canonical form
+	Name, Doc string
+	Form      Form
+	Default   string // the default value, in the form that [Setting.Canonical] returns
+	// These are the inclusive bounds of a count or a duration.
 	Least, Most int64
 	Words       []string
 }
@@ -62,25 +63,26 @@ func (s Setting) Canonical(text string) (string, error) {
 // Settings holds the validated values of a workload's settings, as a plan stores them. A missing setting reads as zero.
 type Settings map[string]string
 
-// Count returns a setting of the form [Count].
+// Count returns the value of the named integer setting.
 func (s Settings) Count(name string) int {
 	v, _ := strconv.Atoi(s[name])
 	return v
 }
 
-// Duration returns a setting of the form [Duration].
+// Duration returns the value of the named duration setting.
 func (s Settings) Duration(name string) time.Duration {
 	v, _ := quantity.ParseDuration(s[name])
 	return v
 }
 
-// Share returns a setting of the form [Percent], from 0 to 1.
+// Share returns the value of the named percentage setting as a fraction from 0 to 1.
 func (s Settings) Share(name string) float64 {
 	v, _ := quantity.ParsePercent(s[name])
 	return v / 100
 }
 
-// WithDefaults returns all settings of the workload in canonical form; nil if it has none.
+// WithDefaults returns all settings of the workload in canonical form, with defaults for those that given lacks or
+// holds an invalid value for. It returns nil if the workload has no settings.
 func (w Workload) WithDefaults(given map[string]string) (all Settings) {
 	for _, s := range w.Settings {
 		if all == nil {

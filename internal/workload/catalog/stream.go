@@ -15,7 +15,7 @@ import (
 // Stream is the name of the workload of producers and consumers. Each key is a stream.
 const Stream = "stream"
 
-// FetchOf returns the payload of a consume that this package made.
+// FetchOf decodes the payload of a consume request that this package built.
 func FetchOf(req history.Request) Fetch {
 	number := func(name string) int64 { return payload.Raw(req.Data).Field(name).Number(0) }
 	return Fetch{From: number("from"), Max: int(number("max")), WaitMS: number("wait_ms")}
@@ -42,29 +42,30 @@ func publishRequest(id int64, _ history.Kind, key string) history.Request {
 	return history.Request{Kind: Publish, Key: key, Value: "v" + strconv.FormatInt(id, 10)}
 }
 
-// consumePublished returns the consume that starts at a message which was just published.
+// consumeFromPublished returns a consume request that starts at the offset of a message that was just published.
 func consumePublished(publish history.Request, reply history.Reply) history.Request {
 	offset := payload.Raw(reply.Data).Field("offset").Number(0)
 	fetch := Fetch{From: offset, Max: maxBatchMessages, WaitMS: maxFetchWait.Milliseconds()}
 	return history.Request{Kind: Consume, Key: publish.Key, Data: Encode(fetch)}
 }
 
-// Limits of a consumer.
+// Limits and timing of a stream consumer.
 const (
-	maxBatchMessages  = 500
-	maxBatchBytes     = 1 << 20
-	fetchInterval     = 10 * time.Millisecond  // there is no pause after a full batch
+	maxBatchMessages = 500
+	maxBatchBytes    = 1 << 20
+	// the minimum time between two fetches, unless the first returned a full batch
+	fetchInterval     = 10 * time.Millisecond
 	maxFetchWait      = 100 * time.Millisecond // upper limit of [Fetch.WaitMS]
 	maxMarkerAttempts = 20
 	markerRetryPause  = 250 * time.Millisecond
-	markerTimeout     = 6 * time.Second // after this time, a consumer tries each marker only once
-	// shortStallTimeout replaces [payload.StallAfter] where a longer wait would prove nothing: without a marker, or
-	// after a stall.
+	markerTimeout     = 6 * time.Second // after this time, a consumer no longer retries a failed [endMarker] publish
+	// shortStallTimeout replaces [payload.StallAfter] as the time to wait for progress where a longer wait would prove
+	// nothing: if no end marker was published, or after an earlier stall.
 	shortStallTimeout = 4 * time.Second
 )
 
-// A consumer follows one stream during the load, and afterwards up to a marker. Then it rereads that stream from the
-// start, along with its share of the streams that no consumer follows.
+// A streamConsumer follows one stream during the load, and afterwards up to an [endMarker]. Then it rereads that stream
+// from the start, along with its share of the streams that no consumer follows.
 type consumer struct {
 	Session
 	load      plan.Load
@@ -72,7 +73,8 @@ type consumer struct {
 	stalled   bool
 }
 
-// A marker is the acknowledged message that ends a read. Its arrival proves that the replica is up to date.
+// An endMarker is a message that is published after the load to mark where a final read ends. Its arrival proves that
+// the replica is up to date.
 type marker struct {
 	key    int
 	value  string // "" if the stream did not acknowledge a marker
@@ -115,7 +117,7 @@ func streamActors(l plan.Load, _ uint64) (actors []Actor) {
 
 func (c *consumer) finalTimeout() time.Duration { return max(c.load.Timeout, 2*time.Second) }
 
-// publishMarker publishes the marker for the final read with the given index. It retries until the time until.
+// publishMarker publishes the end marker for the final read with index read. It stops retrying at the time until.
 func (c *consumer) publishMarker(ctx context.Context, read int, until time.Duration) marker {
 	key := read % c.load.Keys
 	for try := 0; try < maxMarkerAttempts && ctx.Err() == nil; try++ {
@@ -131,8 +133,8 @@ func (c *consumer) publishMarker(ctx context.Context, read int, until time.Durat
 	return marker{key: key, offset: math.MaxInt64}
 }
 
-// readToMarker reads from an offset until it has received or passed a marker, or makes no more progress. A consumer is
-// already past its marker at the start if the stream has lost its tail and reuses offsets.
+// readToMarker reads a stream from the offset from until it has received or passed the end marker, or makes no more
+// progress. A consumer is already past the marker at the start if the stream has lost its tail and reuses offsets.
 func (c *consumer) readToMarker(ctx context.Context, end marker, from int64, phase string) {
 	stallTimeout := payload.StallAfter
 	if c.stalled || end.value == "" {

@@ -8,19 +8,19 @@ import (
 	"brownout/internal/plan"
 )
 
-// probeID is the first id of the operations that are not recorded in the history. Their values differ from those of the
-// load, which matters for a store that deduplicates. The id fits a 32-bit column.
+// firstProbeID is the first id of the test operations that are not recorded in the history. Their values differ from
+// those of the load, which matters for a store that deduplicates. The id fits a 32-bit column.
 const probeID = 2_000_000_000
 
 // FirstKey is the first key of the key space, which every load has.
 const FirstKey = "k0"
 
-// A Send repeats a request until it succeeds with a reply whose value or payload contains want. After it has given up
-// once, it sends nothing and returns the zero reply.
+// A Send is a function that repeats a request until it succeeds with a reply whose value or payload contains want.
+// After it has given up once, it sends nothing and returns the zero reply.
 type Send func(req history.Request, want string) history.Reply
 
-// Probe returns the nth request that is not recorded in the history. Unlike Stream, it sets the expected value of a
-// cas, so the request is ready to send.
+// Probe returns the nth test request, which is not recorded in the history. Unlike [Workload.Stream], it sets the
+// expected value of a compare-and-swap, so the request is ready to send.
 func (w Workload) Probe(n int, kind history.Kind, key string) history.Request {
 	req := w.Stream(probeID+int64(n), kind, key)
 	if kind == history.CAS {
@@ -42,7 +42,8 @@ func ProbeKinds(l plan.Load) (kinds []history.Kind) {
 	return kinds
 }
 
-// Try sends each operation of a load and of its actors once, and reads back what it writes.
+// Try sends each kind of operation that the load and its background clients use once, and reads back the written data.
+// It shows whether a store supports the workload.
 func (w Workload) Try(l plan.Load, send Send) {
 	var sent []history.Kind
 	sendAndTrack := func(req history.Request, want string) history.Reply {

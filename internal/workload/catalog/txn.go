@@ -14,10 +14,10 @@ import (
 // Transactions is the name of the workload whose operations read and append to several lists.
 const Transactions = "txn"
 
-// Isolation is the setting with the SQL isolation level that clients ask for.
+// Isolation is the name of the setting that holds the SQL isolation level that clients request.
 const Isolation = "isolation"
 
-// Values of [Isolation].
+// The SQL isolation levels that the [Isolation] setting accepts.
 const (
 	ReadUncommitted = "read uncommitted"
 	ReadCommitted   = "read committed"
@@ -58,10 +58,10 @@ var txnWorkload = Workload{
 	Final:    readList,
 }
 
-// StepsOf returns the steps of a transaction that this package made.
+// StepsOf decodes the steps of a transaction request that this package built.
 func StepsOf(req history.Request) []payload.Step {
 	var t payload.Transaction
-	_ = json.Unmarshal([]byte(req.Data), &t) // this package encoded it, so it is valid
+	_ = json.Unmarshal([]byte(req.Data), &t) // This package encoded the payload, so it is valid JSON.
 	return t.Steps
 }
 
@@ -77,10 +77,11 @@ func txnRequest(id int64, key string, steps []payload.Step) history.Request {
 	return history.Request{Kind: kind, Key: key, Data: Encode(payload.Transaction{Steps: steps})}
 }
 
-// listName names a key's nth list. A read returns a whole list, so lists are replaced before they grow long.
+// listName returns the name of a key's nth list. A read returns a whole list, so a key moves on to a new list before
+// its current list grows long.
 func listName(key string, n int64) string { return key + "-" + strconv.FormatInt(n, 10) }
 
-// A txnSource draws the transactions of one load.
+// A txnSource generates the random transactions of one load.
 type txnSource struct {
 	random        *rand.Rand
 	steps, length int
@@ -104,7 +105,7 @@ func (s *txnSource) randBelow(n int) int { return int(s.random.Uint64() % uint64
 
 func (s *txnSource) next(d Draw) history.Request {
 	steps := make([]payload.Step, 2+s.randBelow(s.steps-1))
-	appendStep := s.randBelow(len(steps)) // this step always appends, so that a transact is never read-only
+	appendStep := s.randBelow(len(steps)) // This step always appends, so that a transact operation is never read-only.
 	var written []string
 	for i := range steps {
 		key := d.Key

@@ -92,11 +92,12 @@ func watchRequest(id int64, kind history.Kind, key string) history.Request {
 	return req
 }
 
-// markerPrefix is the start of each marker's value, and is followed by three digits. No operation has an id that gives
-// such a value.
+// markerPrefix is the start of the value of the marker, the last write that the watchers wait for. Three digits follow
+// it. No operation of the load has an id that gives such a value.
 const markerPrefix = "v400000000"
 
-// watchMarker returns the marker write. It puts a key that the load does not use, so that it replaces no event.
+// watchMarker returns the marker, the last write that the watchers wait for. It puts a key that the load does not use,
+// so that the write replaces no event of the load.
 func watchMarker(l plan.Load, try int) history.Request {
 	value := fmt.Sprintf("%s%03d", markerPrefix, try)
 	return history.Request{Kind: history.Put, Key: watchPrefix + strconv.Itoa(l.Keys), Value: value}
@@ -125,10 +126,11 @@ const (
 	retryPause = 50 * time.Millisecond
 )
 
-// readsPerStall is the number of responses that a slow watcher reads during one stall period.
+// readsPerStall is the number of responses that a deliberately slow watcher reads in the period that the "stall"
+// setting gives.
 const readsPerStall = 10
 
-// A watcher is an [Actor] with one watch at a time.
+// A watcher is a background client ([Actor]) that follows changes of the load's keys, with one open watch at a time.
 type watcher struct {
 	role     payload.Role
 	settings Settings
@@ -140,10 +142,10 @@ type watcher struct {
 	first, next         int64         // the first revision of the load, and the next revision that the watcher needs
 	lastProgressRequest time.Duration // when the watcher last requested a progress notification
 
-	// The fields below are used during the drain.
+	// The fields below are used in the [Draining] stage, in which the watcher reads up to the marker write.
 	done        bool          // the watcher has received the marker, or has given up
 	stalled     bool          // the watcher has replaced a watch that made no progress
-	lastAdvance time.Duration // when next last increased or the drain began; 0 before the drain
+	lastAdvance time.Duration // when the next revision last increased or the drain began; 0 before the drain
 }
 
 func (w *watcher) run(ctx context.Context, s Session) {
@@ -174,7 +176,8 @@ func (w *watcher) run(ctx context.Context, s Session) {
 	}
 }
 
-// chooseStartRevision chooses the revision at which the next watch of a past or future watcher starts.
+// chooseStartRevision chooses the start revision of the next watch, for a watcher whose role is to start at a past or a
+// future revision.
 func (w *watcher) chooseStartRevision(ctx context.Context) {
 	if w.role != payload.Past && w.role != payload.Future {
 		return
@@ -217,21 +220,22 @@ func answerOf(rep history.Reply) (a Answer) {
 	return a
 }
 
-// draining reports whether the marker has been written. From then on the watcher keeps its position and its watch.
+// isDraining reports whether the marker, the last write that the watcher waits for, has been written. From then on the
+// watcher keeps its position and its watch.
 func (w *watcher) draining(ctx context.Context) bool {
 	if w.lastAdvance == 0 && w.session.Stage() == Draining {
 		if w.role == payload.Future {
 			current, _ := w.currentRevision(ctx)
-			w.done = w.done || w.next > current // its watch starts after the marker
+			w.done = w.done || w.next > current // The watcher is done if its watch starts after the marker.
 		}
 		w.lastAdvance = w.session.Now()
 	}
 	return w.lastAdvance > 0
 }
 
-// drainTimedOut reports whether a request sent at the time at comes too long after both the last progress and since, so
-// that the drain must end. The watch that replaces a stalled one only has to fetch an old marker, so it gets half the
-// time.
+// drainTimedOut reports whether the watcher has waited too long for progress during the drain. It measures from the
+// later of since and the last progress, up to at. A watch that replaces a stalled watch gets half the time, because it
+// only has to fetch a marker that was written long ago.
 func (w *watcher) drainTimedOut(at, since time.Duration) bool {
 	timeout := payload.StallAfter
 	if w.stalled {
@@ -259,7 +263,8 @@ func (w *watcher) follow(ctx context.Context) (compacted bool) {
 	stall := w.settings.Duration("stall")
 	opened := s.Now()
 	stallStart := opened
-	waiting := w.role == payload.Future // a future watch is not reopened before its first event
+	// A watch that starts at a future revision is not reopened before its first event.
+	waiting := w.role == payload.Future
 	for ctx.Err() == nil && !w.done {
 		draining := w.draining(ctx)
 		if w.role == payload.Slow && s.Stage() == Loading && s.Now() < stallStart+stall {
