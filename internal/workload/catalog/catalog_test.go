@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
-func TestEveryOperationIsListedInHistoryKinds(t *testing.T) {
+func TestEveryWorkloadOperationIsListedInHistoryKindsTable(t *testing.T) {
 	for _, w := range Workloads {
 		for _, op := range slices.Concat(w.Ops, w.Background) {
 			kind := history.Kind(op)

@@ -24,10 +24,10 @@ type simulation struct {
 	lag      time.Duration
 	stalls   bool // a watch or cursor opened in the first second delivers nothing after that second
 
-	now, opened time.Duration
-	stage       catalog.Stage
-	log         []history.Op // the writes; revisions and offsets count from 1
-	next        int64
+	now, openedAt time.Duration
+	stage         catalog.Stage
+	writes        []history.Op // the writes; revisions and offsets count from 1
+	nextOffset    int64
 }
 
 func (s *simulation) Record(op *history.Op) { s.Add(op) }
@@ -45,7 +45,7 @@ func (s *simulation) Sleep(_ context.Context, d time.Duration) bool {
 func (s *simulation) Stage() catalog.Stage {
 	switch {
 	case s.now < 3*time.Second:
-		id := int64(len(s.log) + 1)
+		id := int64(len(s.writes) + 1)
 		s.Do(context.Background(), s.workload.Stream(id, s.workload.Write("k0").Kind, "k0"), 0)
 	case s.stage != catalog.Draining && s.workload.Marker != nil:
 		op, _ := s.Send(context.Background(), s.workload.Marker(s.load, 0), 0)
@@ -68,31 +68,31 @@ func (s *simulation) Send(_ context.Context, req history.Request, _ time.Duratio
 	op := history.Op{ID: int64(s.now), Kind: req.Kind, Key: req.Key, Outcome: history.OK, Call: int64(s.now)}
 	s.now += 50 * time.Millisecond
 	op.Return = int64(s.now)
-	if from := max(catalog.FetchOf(req).From, 1); req.Kind == "watch" || (req.Kind == "consume" && from != s.next) {
-		s.next = from
-		s.opened = s.now
+	if from := max(catalog.FetchOf(req).From, 1); req.Kind == "watch" || (req.Kind == "consume" && from != s.nextOffset) {
+		s.nextOffset = from
+		s.openedAt = s.now
 	}
 	if req.Value != "" {
 		op.Value = &req.Value
-		s.log = append(s.log, op)
+		s.writes = append(s.writes, op)
 	}
 	var batch []map[string]any
-	silent := s.stalls && s.opened < time.Second && s.now > time.Second
-	for ; (req.Kind == "poll" || req.Kind == "consume") && !silent && s.next <= int64(len(s.log)); s.next++ {
-		w := s.log[s.next-1]
+	silent := s.stalls && s.openedAt < time.Second && s.now > time.Second
+	for ; (req.Kind == "poll" || req.Kind == "consume") && !silent && s.nextOffset <= int64(len(s.writes)); s.nextOffset++ {
+		w := s.writes[s.nextOffset-1]
 		if time.Duration(w.Return)+s.lag > s.now {
 			break
 		}
-		batch = append(batch, map[string]any{"key": w.Key, "value": w.Value, "revision": s.next, "offset": s.next})
+		batch = append(batch, map[string]any{"key": w.Key, "value": w.Value, "revision": s.nextOffset, "offset": s.nextOffset})
 	}
 	data := payload.Encode(map[string]any{
-		"revision": len(s.log), "offset": len(s.log), "events": batch, "messages": batch,
+		"revision": len(s.writes), "offset": len(s.writes), "events": batch, "messages": batch,
 	})
 	op.Data = history.Payload(req.Kind, req.Data, data)
 	return op, history.Reply{Outcome: history.OK, Data: data}
 }
 
-func TestActorsTolerateLagAndDetectStall(t *testing.T) {
+func TestWatchersAndConsumersTolerateLagButDetectStalledDelivery(t *testing.T) {
 	for _, setting := range []string{"watchers", "slow_watchers", "past_watchers", "future_watchers", "consumers"} {
 		for _, s := range []simulation{{}, {lag: 25 * time.Second}, {lag: time.Hour}, {stalls: true}} {
 			s.load = plan.Load{Keys: 1, Settings: map[string]string{

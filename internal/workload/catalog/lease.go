@@ -52,7 +52,7 @@ var leaseWorkload = Workload{
 	First:     acquireUnusedKey,
 	ReadFirst: func(acquire history.Request, _ history.Reply) history.Request { return inspectRequest(acquire.Key) },
 	Exchange:  acquireAndRelease,
-	Actors:    leaseActors,
+	Actors:    newLeaseActors,
 }
 
 func inspectRequest(key string) history.Request { return history.Request{Kind: Inspect, Key: key} }

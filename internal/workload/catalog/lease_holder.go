@@ -25,7 +25,7 @@ const (
 	soloTickPeriod = 4
 	// briefLeasesInARow is the number of consecutive leases that last only half a tick, so that the holders race more
 	// often.
-	briefLeases = 5
+	briefLeasesInARow = 5
 	// renewRetryPause is the pause after a renewal that failed.
 	renewRetryPause = 20 * time.Millisecond
 	// handoverTimeout limits how long one holder waits for another.
@@ -35,10 +35,10 @@ const (
 // A lockCoordinator decides when the clients that compete for one lock try to acquire it, and how their leases end. It
 // only shapes the load: no check relies on it.
 type lockCoordinator struct {
-	key        string
-	holders    int
-	tickOffset time.Duration // shifts this lock's ticks against those of other locks
-	liveLease  atomic.Value  // the name of the lease that a holder is renewing, or ""
+	key           string
+	holders       int
+	tickOffset    time.Duration // shifts this lock's ticks against those of other locks
+	renewingLease atomic.Value  // the name of the lease that a holder is renewing, or ""
 
 	mu                    sync.Mutex    // guards the fields below
 	pauseFrom, pauseUntil time.Duration // the period in which no holder tries to acquire the lock
@@ -75,10 +75,10 @@ const (
 	endByExpiry
 )
 
-// nextEnding chooses how a new lease will end. The first full-length lease of a lock is abandoned, so that a short run
+// chooseLeaseEnding chooses how a new lease will end. The first full-length lease of a lock is abandoned, so that a short run
 // has expiries too. The successor of an abandoned lease has the full length, so it is still held when the previous
 // holder's late requests arrive.
-func (c *lockCoordinator) nextEnding(abandonShare, random float64) leaseEnding {
+func (c *lockCoordinator) chooseLeaseEnding(abandonShare, random float64) leaseEnding {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -89,7 +89,7 @@ func (c *lockCoordinator) nextEnding(abandonShare, random float64) leaseEnding {
 		c.anyAbandoned = true
 		return endByExpiry
 	}
-	c.briefLeasesLeft = briefLeases
+	c.briefLeasesLeft = briefLeasesInARow
 	return endByRelease
 }
 
@@ -104,7 +104,7 @@ func (c *lockCoordinator) shouldYield() bool {
 
 // A leaseHolder is a client that competes for one lock. It renews and releases only the last lease that it was granted,
 // because the clients keep no state for earlier leases.
-type holder struct {
+type leaseHolder struct {
 	Session
 	lock         *lockCoordinator
 	index        int // the holder's index among the holders of the lock
@@ -116,26 +116,26 @@ type holder struct {
 }
 
 // A leaseGrant is a holder's record of a lease that it was granted.
-type grant struct {
+type leaseGrant struct {
 	name      string
 	ttl       time.Duration
 	renewedAt time.Duration // when the lease's last acknowledged acquire or renewal was sent
 }
 
-func (g *grant) expiry() time.Duration { return g.renewedAt + g.ttl }
+func (g *leaseGrant) expiry() time.Duration { return g.renewedAt + g.ttl }
 
-func leaseActors(l plan.Load, runSeed uint64) (actors []Actor) {
+func newLeaseActors(l plan.Load, runSeed uint64) (actors []Actor) {
 	locks := map[int]*lockCoordinator{}
 	for i := range Settings(l.Settings).Count("holders") {
 		n := i / 2 % l.Keys
 		if locks[n] == nil {
 			locks[n] = &lockCoordinator{
-				key: "k" + strconv.Itoa(n), tickOffset: lockTick / 4 * time.Duration(n%4), briefLeasesLeft: briefLeases,
+				key: "k" + strconv.Itoa(n), tickOffset: lockTick / 4 * time.Duration(n%4), briefLeasesLeft: briefLeasesInARow,
 				yieldNext: n%2 == 0,
 			}
 		}
 		name := fmt.Sprint("h", i)
-		h := &holder{
+		h := &leaseHolder{
 			lock: locks[n], index: locks[n].holders, name: name, settings: l.Settings, timeout: l.Timeout,
 			random: seed.Stream(runSeed, "holder "+name),
 		}
@@ -145,13 +145,13 @@ func leaseActors(l plan.Load, runSeed uint64) (actors []Actor) {
 	return actors
 }
 
-func (h *holder) run(ctx context.Context, s Session) {
+func (h *leaseHolder) run(ctx context.Context, s Session) {
 	h.Session = s
 	// expired is an expired lease that the holder tries to use once more when another holder has the lock.
-	var expired *grant
+	var expired *leaseGrant
 	yieldTicks := 0 // the remaining ticks in which the holder leaves the free lock to another holder
 	for h.awaitTick(ctx) {
-		var g *grant
+		var g *leaseGrant
 		if expired == nil || yieldTicks <= 0 {
 			g = h.acquire(ctx)
 		}
@@ -164,7 +164,7 @@ func (h *holder) run(ctx context.Context, s Session) {
 			switch name, ok := h.inspect(ctx); {
 			case ok && name == "":
 				yieldTicks--
-			case ok && name == h.lock.liveLease.Load():
+			case ok && name == h.lock.renewingLease.Load():
 				h.useExpiredLease(ctx, expired)
 				expired = nil
 			}
@@ -172,7 +172,7 @@ func (h *holder) run(ctx context.Context, s Session) {
 		}
 		expired = nil
 		yieldTicks = 0
-		if h.hold(ctx, g) && h.renewAfterExpiry(ctx, g) {
+		if h.holdLease(ctx, g) && h.renewAfterExpiry(ctx, g) {
 			expired = g
 			if h.lock.shouldYield() {
 				yieldTicks = 2 * soloTickPeriod
@@ -185,7 +185,7 @@ func (h *holder) run(ctx context.Context, s Session) {
 }
 
 // awaitTick sleeps until the next tick at which the holder may acquire, and reports whether the load is still running.
-func (h *holder) awaitTick(ctx context.Context) bool {
+func (h *leaseHolder) awaitTick(ctx context.Context) bool {
 	for {
 		at := (h.Now() + lockTick - h.lock.tickOffset).Truncate(lockTick) + h.lock.tickOffset
 		if !h.sleepUntil(ctx, at) {
@@ -198,19 +198,19 @@ func (h *holder) awaitTick(ctx context.Context) bool {
 }
 
 // sleepUntil sleeps until the given time, and reports whether the load is still running.
-func (h *holder) sleepUntil(ctx context.Context, until time.Duration) bool {
+func (h *leaseHolder) sleepUntil(ctx context.Context, until time.Duration) bool {
 	return h.Sleep(ctx, until-h.Now()) && h.Stage() == Loading
 }
 
-func (h *holder) request(kind history.Kind, g *grant) history.Request {
+func (h *leaseHolder) request(kind history.Kind, g *leaseGrant) history.Request {
 	data := Encode(LeaseRequest{Holder: g.name, TTLMS: g.ttl.Milliseconds()})
 	return history.Request{Kind: kind, Key: h.lock.key, Data: data}
 }
 
 // acquire tries once to acquire the lock, and returns the new lease or nil.
-func (h *holder) acquire(ctx context.Context) *grant {
+func (h *leaseHolder) acquire(ctx context.Context) *leaseGrant {
 	h.acquireCount++
-	g := &grant{name: fmt.Sprint(h.name, "-", h.acquireCount), ttl: h.settings.Duration("ttl")}
+	g := &leaseGrant{name: fmt.Sprint(h.name, "-", h.acquireCount), ttl: h.settings.Duration("ttl")}
 	op, rep := h.Do(ctx, h.request(Acquire, g), h.timeout)
 	if op.Outcome != history.OK || payload.Raw(rep.Data).Field("acquired") != "true" {
 		return nil
@@ -221,17 +221,17 @@ func (h *holder) acquire(ctx context.Context) *grant {
 }
 
 // inspect returns the name of the lease that holds the lock, or "" if it is free. ok is false if the request failed.
-func (h *holder) inspect(ctx context.Context) (name string, ok bool) {
+func (h *leaseHolder) inspect(ctx context.Context) (name string, ok bool) {
 	op, rep := h.Do(ctx, inspectRequest(h.lock.key), h.timeout)
 	return payload.HolderOf(payload.Raw(rep.Data)), op.Outcome == history.OK
 }
 
-// hold keeps a lease for a random time and then releases or abandons it. It reports whether the lease is left to
+// holdLease keeps a lease for a random time and then releases or abandons it. It reports whether the lease is left to
 // expire.
-func (h *holder) hold(ctx context.Context, g *grant) (leftToExpire bool) {
+func (h *leaseHolder) holdLease(ctx context.Context, g *leaseGrant) (leftToExpire bool) {
 	mean := h.settings.Duration("hold")
 	length := mean/2 + time.Duration(h.random.Int64N(int64(mean)))
-	end := h.lock.nextEnding(h.settings.Share("abandon"), h.random.Float64())
+	end := h.lock.chooseLeaseEnding(h.settings.Share("abandon"), h.random.Float64())
 	if end == endByEarlyRelease {
 		length = min(length, lockTick/2)
 	}
@@ -248,9 +248,9 @@ func (h *holder) hold(ctx context.Context, g *grant) (leftToExpire bool) {
 
 // keepAlive renews a lease until the given time, and reports whether the lease was still held then. As client libraries
 // do, it gives up once a whole TTL has passed since it sent the last renewal that succeeded.
-func (h *holder) keepAlive(ctx context.Context, g *grant, until time.Duration) bool {
-	h.lock.liveLease.Store(g.name)
-	defer h.lock.liveLease.CompareAndSwap(g.name, "")
+func (h *leaseHolder) keepAlive(ctx context.Context, g *leaseGrant, until time.Duration) bool {
+	h.lock.renewingLease.Store(g.name)
+	defer h.lock.renewingLease.CompareAndSwap(g.name, "")
 	next := g.renewedAt + g.ttl/3
 	for h.sleepUntil(ctx, min(next, until)) && h.Now() < g.expiry() {
 		if h.Now() >= until {
@@ -271,7 +271,7 @@ func (h *holder) keepAlive(ctx context.Context, g *grant, until time.Duration) b
 
 // renewAfterExpiry waits until an inspect shows that a lease has ended, and then tries to renew it before another
 // holder takes the lock. An earlier renewal could legitimately succeed. It reports whether the load is still running.
-func (h *holder) renewAfterExpiry(ctx context.Context, g *grant) bool {
+func (h *leaseHolder) renewAfterExpiry(ctx context.Context, g *leaseGrant) bool {
 	h.lock.pauseAcquires(g.expiry()-min(lockTick, g.ttl/10), g.expiry()+handoverTimeout)
 	defer func() { h.lock.pauseAcquires(0, h.Now()) }()
 	for h.sleepUntil(ctx, h.Now()+lockTick) {
@@ -285,7 +285,7 @@ func (h *holder) renewAfterExpiry(ctx context.Context, g *grant) bool {
 }
 
 // useExpiredLease renews and releases an expired lease, as a client would that wakes up from a long pause.
-func (h *holder) useExpiredLease(ctx context.Context, g *grant) {
+func (h *leaseHolder) useExpiredLease(ctx context.Context, g *leaseGrant) {
 	h.Do(ctx, h.request(Renew, g), h.timeout)
 	h.Do(ctx, h.request(Release, g), h.timeout)
 	h.inspect(ctx)
@@ -293,7 +293,7 @@ func (h *holder) useExpiredLease(ctx context.Context, g *grant) {
 
 // finalAcquire waits until the lock is free and acquires it once more, so that every run has an expiry, a grant and a
 // fencing token after its last fault. It keeps trying for longer than the checks tolerate a refusal.
-func (h *holder) finalAcquire(ctx context.Context) {
+func (h *leaseHolder) finalAcquire(ctx context.Context) {
 	h.timeout = max(h.timeout, time.Second)
 	tries := (2*h.settings.Duration("ttl") + handoverTimeout) / lockTick
 	for tries > 0 && h.Sleep(ctx, lockTick) {

@@ -18,17 +18,17 @@ import (
 // simulated time.
 type lockService struct {
 	Session
-	defect string
-	zero   time.Time
+	defect    string
+	startTime time.Time
 
 	mu        sync.Mutex
-	locks     map[string]grant
+	locks     map[string]leaseGrant
 	token     int64
 	restarted bool
 	ops       []history.Op
 }
 
-func (s *lockService) Now() time.Duration { return time.Since(s.zero) }
+func (s *lockService) Now() time.Duration { return time.Since(s.startTime) }
 
 func (s *lockService) Stage() Stage {
 	if s.Now() < 8*time.Second {
@@ -58,7 +58,7 @@ func (s *lockService) Do(_ context.Context, req history.Request, _ time.Duration
 
 // currentHolder returns the name of the lease that holds the lock, or "" if the lock is free. It simulates one restart
 // of the store after 4 s.
-func (s *lockService) holder(key string) string {
+func (s *lockService) currentHolder(key string) string {
 	if !s.restarted && s.Now() > 4*time.Second {
 		s.restarted = true
 		switch s.defect {
@@ -79,9 +79,9 @@ func (s *lockService) holder(key string) string {
 }
 
 func (s *lockService) apply(req history.Request) any {
-	holder := s.holder(req.Key)
+	holder := s.currentHolder(req.Key)
 	last := s.locks[req.Key].name
-	g := grant{name: LeaseOf(req).Holder, ttl: 2 * time.Second, renewedAt: s.Now()}
+	g := leaseGrant{name: LeaseOf(req).Holder, ttl: 2 * time.Second, renewedAt: s.Now()}
 	switch req.Kind {
 	case Acquire:
 		if holder != "" || (s.defect == "wedges" && s.restarted) || (s.defect == "blocks after expiry" && last != "") {
@@ -111,7 +111,7 @@ func (s *lockService) apply(req history.Request) any {
 	}
 }
 
-func TestDefaultLeaseWorkloadDetectsLockDefects(t *testing.T) {
+func TestDefaultLeaseWorkloadDetectsBugsInLockService(t *testing.T) {
 	for defect, want := range map[string]string{
 		"none":                "",
 		"never expires":       "expires",
@@ -130,7 +130,7 @@ func TestDefaultLeaseWorkloadDetectsLockDefects(t *testing.T) {
 	} {
 		for runSeed := range uint64(3) {
 			synctest.Test(t, func(t *testing.T) {
-				for _, f := range holdLocks(t, defect, runSeed) {
+				for _, f := range runHoldersAndCheck(t, defect, runSeed) {
 					missed := f.Name == want && f.Verdict != checker.Illegal
 					if missed || (want == "" && (f.Verdict != checker.OK || strings.Contains(f.Why, "not tried"))) {
 						t.Errorf("defect %q, seed %d: %s is %s: %s", defect, runSeed, f.Name, f.Verdict, f.Why)
@@ -142,13 +142,13 @@ func TestDefaultLeaseWorkloadDetectsLockDefects(t *testing.T) {
 }
 
 // runHoldersAndCheck runs the default lease holders against a store with the given defect, and checks their history.
-func holdLocks(t *testing.T, defect string, runSeed uint64) []checker.Finding {
+func runHoldersAndCheck(t *testing.T, defect string, runSeed uint64) []checker.Finding {
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 	defer cancel()
-	s := &lockService{defect: defect, zero: time.Now(), locks: map[string]grant{}}
+	s := &lockService{defect: defect, startTime: time.Now(), locks: map[string]leaseGrant{}}
 	load := plan.Load{Keys: int(leaseWorkload.Keys), Settings: leaseWorkload.WithDefaults(nil)}
 	var running sync.WaitGroup
-	for _, actor := range leaseActors(load, runSeed) {
+	for _, actor := range newLeaseActors(load, runSeed) {
 		running.Go(func() { actor(ctx, s) })
 	}
 	running.Wait()

@@ -50,7 +50,7 @@ var queueWorkload = Workload{
 	Stream:   enqueueRequest,
 	First:    func(_ plan.Load, id int64) history.Request { return enqueueRequest(id, history.Enqueue, FirstKey) },
 	Exchange: enqueueAndDequeue,
-	Actors:   queueActors,
+	Actors:   newQueueActors,
 }
 
 func enqueueRequest(id int64, _ history.Kind, key string) history.Request {
@@ -71,7 +71,7 @@ func IDsOf(req history.Request) []string {
 }
 
 // dequeuePayload returns the payload that all dequeue requests of a load carry.
-func pullFor(l plan.Load) payload.Pull {
+func dequeuePayload(l plan.Load) payload.Pull {
 	return payload.Pull{
 		Max:          min(max(maxBatchBytes/max(l.ValueSize, 1), 1), 100),
 		WaitMS:       max(min(maxFetchWait, l.Timeout/4).Milliseconds(), 1),
@@ -81,7 +81,7 @@ func pullFor(l plan.Load) payload.Pull {
 
 // splitDeliveries splits the messages in a dequeue reply into two groups. The held messages have an id and need an ack.
 // The removed messages have no id, so the dequeue itself has consumed them.
-func deliveriesOf(rep history.Reply) (held, removed []payload.Raw) {
+func splitDeliveries(rep history.Reply) (held, removed []payload.Raw) {
 	for item := range payload.Raw(rep.Data).Field("messages").Items() {
 		if id := item.Field("id"); id == "null" || id.Text() == "" {
 			removed = append(removed, item)
@@ -92,9 +92,9 @@ func deliveriesOf(rep history.Reply) (held, removed []payload.Raw) {
 	return held, removed
 }
 
-// receiptRequest returns the ack or nack request for the given messages. Each id keeps the JSON type that the client
+// ackOrNackRequest returns the ack or nack request for the given messages. Each id keeps the JSON type that the client
 // gave it.
-func receiptRequest(kind history.Kind, key string, items []payload.Raw) history.Request {
+func ackOrNackRequest(kind history.Kind, key string, items []payload.Raw) history.Request {
 	var ids []string
 	for _, item := range items {
 		ids = append(ids, string(item.Field("id")))
@@ -103,18 +103,18 @@ func receiptRequest(kind history.Kind, key string, items []payload.Raw) history.
 }
 
 func enqueueAndDequeue(l plan.Load, send Send) {
-	enqueue := enqueueRequest(probeID, history.Enqueue, FirstKey)
+	enqueue := enqueueRequest(firstProbeID, history.Enqueue, FirstKey)
 	send(enqueue, "")
 	answers := []history.Kind{history.Ack}
 	if Settings(l.Settings).Share("nack") > 0 {
 		answers = []history.Kind{history.Nack, history.Ack}
 	}
 	for _, kind := range answers {
-		dequeue := history.Request{Kind: history.Dequeue, Key: FirstKey, Data: Encode(pullFor(l))}
-		held, _ := deliveriesOf(send(dequeue, enqueue.Value))
+		dequeue := history.Request{Kind: history.Dequeue, Key: FirstKey, Data: Encode(dequeuePayload(l))}
+		held, _ := splitDeliveries(send(dequeue, enqueue.Value))
 		if held == nil {
 			return
 		}
-		send(receiptRequest(kind, FirstKey, held), "")
+		send(ackOrNackRequest(kind, FirstKey, held), "")
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // A fakeBroker simulates a queue store, a load of 5 s and one consumer's session, in virtual time.
-type broker struct {
+type fakeBroker struct {
 	Session
 	checker.Checker
 	quirks   string
@@ -27,23 +27,23 @@ type broker struct {
 
 type queuedMessage struct {
 	key, value string
-	due        time.Duration
+	visibleAt  time.Duration
 }
 
-func (b *broker) hasQuirk(quirk string) bool      { return strings.Contains(b.quirks, quirk) }
-func (b *broker) Record(op *history.Op)           { b.Add(op) }
-func (b *broker) Reconnect(context.Context) error { return nil }
+func (b *fakeBroker) hasQuirk(quirk string) bool      { return strings.Contains(b.quirks, quirk) }
+func (b *fakeBroker) Record(op *history.Op)           { b.Add(op) }
+func (b *fakeBroker) Reconnect(context.Context) error { return nil }
 
-func (b *broker) Ledger() *Ledger    { return &b.ledger }
-func (b *broker) Now() time.Duration { return b.now }
+func (b *fakeBroker) Ledger() *Ledger    { return &b.ledger }
+func (b *fakeBroker) Now() time.Duration { return b.now }
 
-func (b *broker) Sleep(_ context.Context, d time.Duration) bool {
+func (b *fakeBroker) Sleep(_ context.Context, d time.Duration) bool {
 	b.now += max(d, 0)
 	return true
 }
 
 // Stage returns the current stage. During the load it also enqueues one message on each queue.
-func (b *broker) Stage() Stage {
+func (b *fakeBroker) Stage() Stage {
 	if b.now > 5*time.Second {
 		return Draining
 	}
@@ -55,7 +55,7 @@ func (b *broker) Stage() Stage {
 	return Loading
 }
 
-func (b *broker) Send(_ context.Context, req history.Request, _ time.Duration) (history.Op, history.Reply) {
+func (b *fakeBroker) Send(_ context.Context, req history.Request, _ time.Duration) (history.Op, history.Reply) {
 	op := history.Op{ID: int64(b.now), Kind: req.Kind, Key: req.Key, Outcome: history.OK, Call: int64(b.now)}
 	b.now += 10 * time.Millisecond
 	op.Return = int64(b.now)
@@ -65,7 +65,7 @@ func (b *broker) Send(_ context.Context, req history.Request, _ time.Duration) (
 		op.Value = &req.Value
 		j := queuedMessage{req.Key, req.Value, 0}
 		if b.hasQuirk("lags") {
-			j.due = b.now + 25*time.Second
+			j.visibleAt = b.now + 25*time.Second
 		}
 		if op.ID > 0 || !b.hasQuirk("drops") {
 			b.messages = append(b.messages, j)
@@ -80,10 +80,10 @@ func (b *broker) Send(_ context.Context, req history.Request, _ time.Duration) (
 	return op, rep
 }
 
-func (b *broker) dequeue(key string, p payload.Pull) (batch payload.Pulled) {
+func (b *fakeBroker) dequeue(key string, p payload.Pull) (batch payload.Pulled) {
 	for i, j := range b.messages {
-		if j.key == key && j.due <= b.now && len(batch.Messages) < p.Max && !b.hasQuirk("wedged") {
-			b.messages[i].due = b.now + time.Duration(p.AckTimeoutMS)*time.Millisecond
+		if j.key == key && j.visibleAt <= b.now && len(batch.Messages) < p.Max && !b.hasQuirk("wedged") {
+			b.messages[i].visibleAt = b.now + time.Duration(p.AckTimeoutMS)*time.Millisecond
 			batch.Messages = append(batch.Messages, payload.Item{ID: j.value, Value: j.value})
 		}
 	}
@@ -93,7 +93,7 @@ func (b *broker) dequeue(key string, p payload.Pull) (batch payload.Pulled) {
 	return batch
 }
 
-func TestQueueDrainReachesVerdictInBoundedTime(t *testing.T) {
+func TestDrainingFaultyQueueGivesCorrectVerdictInBoundedTime(t *testing.T) {
 	for _, tt := range []struct {
 		quirks  string
 		want    checker.Verdict
@@ -109,9 +109,9 @@ func TestQueueDrainReachesVerdictInBoundedTime(t *testing.T) {
 		{"wedged", checker.Unknown, 45},
 	} {
 		for _, keys := range []int{1, 3} {
-			b := &broker{Checker: queue.New(), quirks: tt.quirks, keys: queuesOf(0, 1, keys)}
+			b := &fakeBroker{Checker: queue.New(), quirks: tt.quirks, keys: assignedQueues(0, 1, keys)}
 			settings := queueWorkload.WithDefaults(map[string]string{"consumers": "1"})
-			queueActors(plan.Load{Keys: keys, Timeout: time.Second, Settings: settings}, 1)[0](t.Context(), b)
+			newQueueActors(plan.Load{Keys: keys, Timeout: time.Second, Settings: settings}, 1)[0](t.Context(), b)
 			findings, err := b.Findings(t.Context(), checker.Options{})
 			if err != nil || findings[0].Verdict != tt.want || b.now.Seconds() > tt.seconds {
 				t.Errorf("%q, %d queues: after %v: %+v, %v; want %s", tt.quirks, keys, b.now, findings, err, tt.want)

@@ -15,13 +15,13 @@ import (
 
 // A queueWorker is one of the consumers that compete for the messages of a queue. It records each delivery before it
 // acknowledges the delivery.
-type worker struct {
+type queueWorker struct {
 	Session
-	ledger    *Ledger
-	pull      payload.Pull
-	timeout   time.Duration
-	nackShare float64 // share of deliveries that are held and then nacked
-	rng       *rand.Rand
+	ledger      *Ledger
+	dequeueArgs payload.Pull
+	timeout     time.Duration
+	nackShare   float64 // share of deliveries that are held and then nacked
+	rng         *rand.Rand
 
 	heldBatches []heldBatch // batches that wait for their nack, oldest first
 	heldCount   int         // total number of messages in heldBatches
@@ -44,23 +44,23 @@ const (
 	ackTimeoutsPerCrash = 5 // time between two crashes of a worker, in ack timeouts
 )
 
-func queueActors(l plan.Load, runSeed uint64) (actors []Actor) {
+func newQueueActors(l plan.Load, runSeed uint64) (actors []Actor) {
 	settings := Settings(l.Settings)
 	consumers := settings.Count("consumers")
 	count := max(consumers, 1)
 	for i := range count {
 		var live []string
 		if consumers > 0 {
-			live = queuesOf(i, count, max(l.Keys-settings.Count("backlogs"), 1))
+			live = assignedQueues(i, count, max(l.Keys-settings.Count("backlogs"), 1))
 		}
 		// A worker also drains the queues that it consumed during the load, because its client may hold prefetched
 		// messages from them.
-		all := slices.Concat(live, queuesOf(i, count, l.Keys))
+		all := slices.Concat(live, assignedQueues(i, count, l.Keys))
 		slices.Sort(all)
 		all = slices.Compact(all)
 		actors = append(actors, func(ctx context.Context, s Session) {
-			w := &worker{
-				Session: s, ledger: s.Ledger(), pull: pullFor(l), timeout: l.Timeout, nackShare: settings.Share("nack"),
+			w := &queueWorker{
+				Session: s, ledger: s.Ledger(), dequeueArgs: dequeuePayload(l), timeout: l.Timeout, nackShare: settings.Share("nack"),
 				rng: seed.Stream(runSeed, "nack"+strconv.Itoa(i)),
 			}
 			w.crashAt = s.Now() + firstCrashDelay + time.Duration(i)*w.ackTimeout()
@@ -73,7 +73,7 @@ func queueActors(l plan.Load, runSeed uint64) (actors []Actor) {
 
 // assignedQueues returns the queues that are assigned to worker i. Each queue has at least one worker, and each worker
 // has at least one queue.
-func queuesOf(i, workers, queues int) (keys []string) {
+func assignedQueues(i, workers, queues int) (keys []string) {
 	for n := i; n < max(workers, queues); n += workers {
 		keys = append(keys, "k"+strconv.Itoa(n%queues))
 	}
@@ -81,14 +81,14 @@ func queuesOf(i, workers, queues int) (keys []string) {
 }
 
 // consume takes messages from the given queues until the run reaches the [Draining] stage.
-func (w *worker) consume(ctx context.Context, keys []string) {
+func (w *queueWorker) consume(ctx context.Context, keys []string) {
 	if len(keys) > 1 { // an empty queue must not delay the others
-		w.pull.WaitMS = 1
+		w.dequeueArgs.WaitMS = 1
 	}
 	for w.Stage() != Draining && ctx.Err() == nil {
 		next := w.Now() + fetchInterval
 		for _, key := range keys {
-			if w.Stage() != Draining && w.consumeBatch(ctx, key) >= w.pull.Max {
+			if w.Stage() != Draining && w.consumeBatch(ctx, key) >= w.dequeueArgs.Max {
 				next = 0
 			}
 		}
@@ -99,7 +99,7 @@ func (w *worker) consume(ctx context.Context, keys []string) {
 
 // crashIfDue simulates a crash: it drops the connection without an ack or a nack for the held messages. The store must
 // then redeliver them by itself.
-func (w *worker) crashIfDue(ctx context.Context) {
+func (w *queueWorker) crashIfDue(ctx context.Context) {
 	if len(w.heldBatches) == 0 || w.Now() < w.crashAt || w.Stage() != Loading || w.Reconnect(ctx) != nil {
 		return
 	}
@@ -109,9 +109,9 @@ func (w *worker) crashIfDue(ctx context.Context) {
 }
 
 // drain consumes each queue until it has no outstanding message, is proven empty, or has stalled.
-func (w *worker) drain(ctx context.Context, keys []string) {
-	w.pull.Drain = true
-	w.pull.WaitMS = min(w.pull.WaitMS, fetchInterval.Milliseconds())
+func (w *queueWorker) drain(ctx context.Context, keys []string) {
+	w.dequeueArgs.Drain = true
+	w.dequeueArgs.WaitMS = min(w.dequeueArgs.WaitMS, fetchInterval.Milliseconds())
 	w.timeout = max(w.timeout, 2*time.Second)
 	w.nackShare = 0
 	began := w.Now()
@@ -138,16 +138,16 @@ func (w *worker) drain(ctx context.Context, keys []string) {
 }
 
 // consumeBatch dequeues a batch, acknowledges or holds each message, and returns the number of messages.
-func (w *worker) consumeBatch(ctx context.Context, key string) int {
-	w.nackDue(ctx)
-	op, rep := w.do(ctx, history.Request{Kind: history.Dequeue, Key: key, Data: Encode(w.pull)})
-	if w.pull.Drain {
+func (w *queueWorker) consumeBatch(ctx context.Context, key string) int {
+	w.nackDueBatches(ctx)
+	op, rep := w.do(ctx, history.Request{Kind: history.Dequeue, Key: key, Data: Encode(w.dequeueArgs)})
+	if w.dequeueArgs.Drain {
 		w.ledger.withQueue(key, func(a *queueState) { a.drain.Add(&op) })
 	}
 	if op.Outcome != history.OK {
 		return 0
 	}
-	held, removed := deliveriesOf(rep)
+	held, removed := splitDeliveries(rep)
 	w.ledger.markConsumed(key, removed, w.Now())
 	var acks, nacks []payload.Raw
 	for _, item := range held {
@@ -162,8 +162,8 @@ func (w *worker) consumeBatch(ctx context.Context, key string) int {
 		w.heldCount += len(nacks)
 	}
 	if acks != nil {
-		ack, _ := w.do(ctx, receiptRequest(history.Ack, key, acks))
-		if ack.Outcome != history.Fail || w.pull.Drain {
+		ack, _ := w.do(ctx, ackOrNackRequest(history.Ack, key, acks))
+		if ack.Outcome != history.Fail || w.dequeueArgs.Drain {
 			w.ledger.markConsumed(key, acks, w.Now())
 		}
 	}
@@ -172,22 +172,22 @@ func (w *worker) consumeBatch(ctx context.Context, key string) int {
 
 // nackDueBatches nacks the held messages that are due, or all of them during the drain. It also nacks early to keep
 // most of the client's prefetch capacity free.
-func (w *worker) nackDue(ctx context.Context) {
-	for len(w.heldBatches) > 0 && (w.pull.Drain || w.heldBatches[0].nackAt <= w.Now() || w.heldCount > w.pull.Max/4) {
+func (w *queueWorker) nackDueBatches(ctx context.Context) {
+	for len(w.heldBatches) > 0 && (w.dequeueArgs.Drain || w.heldBatches[0].nackAt <= w.Now() || w.heldCount > w.dequeueArgs.Max/4) {
 		h := w.heldBatches[0]
 		w.heldBatches = w.heldBatches[1:]
 		w.heldCount -= len(h.items)
-		w.do(ctx, receiptRequest(history.Nack, h.key, h.items))
+		w.do(ctx, ackOrNackRequest(history.Nack, h.key, h.items))
 	}
 }
 
-func (w *worker) ackTimeout() time.Duration {
-	return time.Duration(w.pull.AckTimeoutMS) * time.Millisecond
+func (w *queueWorker) ackTimeout() time.Duration {
+	return time.Duration(w.dequeueArgs.AckTimeoutMS) * time.Millisecond
 }
 
-func (w *worker) do(ctx context.Context, req history.Request) (history.Op, history.Reply) {
+func (w *queueWorker) do(ctx context.Context, req history.Request) (history.Op, history.Reply) {
 	op, rep := w.Send(ctx, req, w.timeout)
-	if w.pull.Drain {
+	if w.dequeueArgs.Drain {
 		op.Phase = history.Final
 	}
 	w.Record(&op)

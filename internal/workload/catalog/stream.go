@@ -33,9 +33,9 @@ var streamWorkload = Workload{
 	}},
 	Stream:    publishRequest,
 	First:     func(_ plan.Load, id int64) history.Request { return publishRequest(id, Publish, FirstKey) },
-	ReadFirst: consumePublished,
+	ReadFirst: consumeFromPublished,
 	Exchange:  publishAndConsume,
-	Actors:    streamActors,
+	Actors:    newStreamActors,
 }
 
 func publishRequest(id int64, _ history.Kind, key string) history.Request {
@@ -43,7 +43,7 @@ func publishRequest(id int64, _ history.Kind, key string) history.Request {
 }
 
 // consumeFromPublished returns a consume request that starts at the offset of a message that was just published.
-func consumePublished(publish history.Request, reply history.Reply) history.Request {
+func consumeFromPublished(publish history.Request, reply history.Reply) history.Request {
 	offset := payload.Raw(reply.Data).Field("offset").Number(0)
 	fetch := Fetch{From: offset, Max: maxBatchMessages, WaitMS: maxFetchWait.Milliseconds()}
 	return history.Request{Kind: Consume, Key: publish.Key, Data: Encode(fetch)}
@@ -66,7 +66,7 @@ const (
 
 // A streamConsumer follows one stream during the load, and afterwards up to an [endMarker]. Then it rereads that stream
 // from the start, along with its share of the streams that no consumer follows.
-type consumer struct {
+type streamConsumer struct {
 	Session
 	load      plan.Load
 	batchSize int
@@ -75,18 +75,18 @@ type consumer struct {
 
 // An endMarker is a message that is published after the load to mark where a final read ends. Its arrival proves that
 // the replica is up to date.
-type marker struct {
+type endMarker struct {
 	key    int
 	value  string // "" if the stream did not acknowledge a marker
 	offset int64  // MaxInt64 if unknown
 }
 
-func streamActors(l plan.Load, _ uint64) (actors []Actor) {
+func newStreamActors(l plan.Load, _ uint64) (actors []Actor) {
 	followers := Settings(l.Settings).Count("consumers")
 	count := max(followers, 1)
 	for i := range count {
 		actors = append(actors, func(ctx context.Context, s Session) {
-			c := &consumer{
+			c := &streamConsumer{
 				Session: s, load: l,
 				batchSize: min(max(maxBatchBytes/max(l.ValueSize, 1), 1), maxBatchMessages),
 			}
@@ -99,7 +99,7 @@ func streamActors(l plan.Load, _ uint64) (actors []Actor) {
 				}
 			}
 			// Publish all markers first, so that the lags of the streams do not add up.
-			var markers []marker
+			var markers []endMarker
 			until := c.Now() + markerTimeout
 			for read := i; read < max(l.Keys, count); read += count {
 				markers = append(markers, c.publishMarker(ctx, read, until))
@@ -115,27 +115,27 @@ func streamActors(l plan.Load, _ uint64) (actors []Actor) {
 	return actors
 }
 
-func (c *consumer) finalTimeout() time.Duration { return max(c.load.Timeout, 2*time.Second) }
+func (c *streamConsumer) finalTimeout() time.Duration { return max(c.load.Timeout, 2*time.Second) }
 
 // publishMarker publishes the end marker for the final read with index read. It stops retrying at the time until.
-func (c *consumer) publishMarker(ctx context.Context, read int, until time.Duration) marker {
+func (c *streamConsumer) publishMarker(ctx context.Context, read int, until time.Duration) endMarker {
 	key := read % c.load.Keys
 	for try := 0; try < maxMarkerAttempts && ctx.Err() == nil; try++ {
 		req := publishRequest(history.Preloaded+int64(read*maxMarkerAttempts+try), Publish, "k"+strconv.Itoa(key))
 		if op, rep := c.do(ctx, req, history.Final, c.finalTimeout()); op.Outcome == history.OK {
-			return marker{key, req.Value, payload.Raw(rep.Data).Field("offset").Number(math.MaxInt64)}
+			return endMarker{key, req.Value, payload.Raw(rep.Data).Field("offset").Number(math.MaxInt64)}
 		}
 		if c.Now() >= until {
 			break
 		}
 		c.Sleep(ctx, markerRetryPause)
 	}
-	return marker{key: key, offset: math.MaxInt64}
+	return endMarker{key: key, offset: math.MaxInt64}
 }
 
 // readToMarker reads a stream from the offset from until it has received or passed the end marker, or makes no more
 // progress. A consumer is already past the marker at the start if the stream has lost its tail and reuses offsets.
-func (c *consumer) readToMarker(ctx context.Context, end marker, from int64, phase string) {
+func (c *streamConsumer) readToMarker(ctx context.Context, end endMarker, from int64, phase string) {
 	stallTimeout := payload.StallAfter
 	if c.stalled || end.value == "" {
 		stallTimeout = shortStallTimeout
@@ -157,7 +157,7 @@ func (c *consumer) readToMarker(ctx context.Context, end marker, from int64, pha
 }
 
 // fetch reads the next batch and advances *from past it. It then pauses unless the batch was full.
-func (c *consumer) fetch(
+func (c *streamConsumer) fetch(
 	ctx context.Context, key int, from *int64, phase string, timeout time.Duration,
 ) (op history.Op, messages []payload.Raw) {
 	fetch := Fetch{From: *from, Max: c.batchSize, WaitMS: max(min(maxFetchWait, timeout/4).Milliseconds(), 1)}
@@ -174,7 +174,7 @@ func (c *consumer) fetch(
 	return op, messages
 }
 
-func (c *consumer) do(
+func (c *streamConsumer) do(
 	ctx context.Context, req history.Request, phase string, timeout time.Duration,
 ) (history.Op, history.Reply) {
 	op, rep := c.Send(ctx, req, timeout)

@@ -10,7 +10,7 @@ import (
 
 // firstProbeID is the first id of the test operations that are not recorded in the history. Their values differ from
 // those of the load, which matters for a store that deduplicates. The id fits a 32-bit column.
-const probeID = 2_000_000_000
+const firstProbeID = 2_000_000_000
 
 // FirstKey is the first key of the key space, which every load has.
 const FirstKey = "k0"
@@ -22,7 +22,7 @@ type Send func(req history.Request, want string) history.Reply
 // Probe returns the nth test request, which is not recorded in the history. Unlike [Workload.Stream], it sets the
 // expected value of a compare-and-swap, so the request is ready to send.
 func (w Workload) Probe(n int, kind history.Kind, key string) history.Request {
-	req := w.Stream(probeID+int64(n), kind, key)
+	req := w.Stream(firstProbeID+int64(n), kind, key)
 	if kind == history.CAS {
 		req.Expect = "v0" // no operation writes this value
 	}
@@ -63,7 +63,7 @@ func (w Workload) Try(l plan.Load, send Send) {
 func writeAndGet(l plan.Load, send Send) {
 	for _, kind := range []history.Kind{history.Put, history.Append} {
 		if slices.Contains(l.Kinds(), string(kind)) {
-			write := keyValueRequest(probeID, kind, FirstKey)
+			write := keyValueRequest(firstProbeID, kind, FirstKey)
 			send(write, "")
 			send(history.Request{Kind: history.Get, Key: FirstKey}, write.Value)
 			return
@@ -72,10 +72,10 @@ func writeAndGet(l plan.Load, send Send) {
 }
 
 func putAndWatch(_ plan.Load, send Send) {
-	current := answerOf(send(history.Request{Kind: Revision}, "")).Revision
+	current := decodeAnswer(send(history.Request{Kind: Revision}, "")).Revision
 	from := Query{From: current + 1, Watcher: string(payload.Live)}
 	send(history.Request{Kind: Watch, Key: watchPrefix, Data: from.Data()}, "")
-	put := watchRequest(probeID, history.Put, FirstKey)
+	put := watchRequest(firstProbeID, history.Put, FirstKey)
 	send(put, "")
 	send(history.Request{Kind: Poll, Key: watchPrefix, Data: Query{WaitMS: pollWait.Milliseconds()}.Data()}, put.Value)
 	send(history.Request{Kind: history.Get, Key: FirstKey}, put.Value)
@@ -92,6 +92,6 @@ func acquireAndRelease(l plan.Load, send Send) {
 }
 
 func publishAndConsume(_ plan.Load, send Send) {
-	publish := publishRequest(probeID, Publish, FirstKey)
-	send(consumePublished(publish, send(publish, "")), publish.Value)
+	publish := publishRequest(firstProbeID, Publish, FirstKey)
+	send(consumeFromPublished(publish, send(publish, "")), publish.Value)
 }

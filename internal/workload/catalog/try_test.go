@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestTrySendsEachOperationOfTheLoad(t *testing.T) {
+func TestTryingAWorkloadSendsEachKindOfOperationOnce(t *testing.T) {
 	for _, tt := range []struct{ workload, mix, want string }{
 		{"kv", "get put cas", "put get cas"},
 		{"kv", "get append", "append get"},

@@ -83,18 +83,18 @@ func listName(key string, n int64) string { return key + "-" + strconv.FormatInt
 
 // A txnSource generates the random transactions of one load.
 type txnSource struct {
-	random        *rand.Rand
-	steps, length int
-	appends       map[string]int // number of appends planned so far for each key
+	random                  *rand.Rand
+	maxTxnSteps, listLength int
+	appends                 map[string]int // number of appends planned so far for each key
 }
 
 func newTxnSource(l plan.Load, random *rand.Rand) func(Draw) history.Request {
 	settings := Settings(l.Settings)
 	s := &txnSource{
-		random:  random,
-		steps:   max(settings.Count("steps"), 2),
-		length:  max(settings.Count("list_length"), 2),
-		appends: map[string]int{},
+		random:      random,
+		maxTxnSteps: max(settings.Count("steps"), 2),
+		listLength:  max(settings.Count("list_length"), 2),
+		appends:     map[string]int{},
 	}
 	return s.next
 }
@@ -104,7 +104,7 @@ func newTxnSource(l plan.Load, random *rand.Rand) func(Draw) history.Request {
 func (s *txnSource) randBelow(n int) int { return int(s.random.Uint64() % uint64(n)) }
 
 func (s *txnSource) next(d Draw) history.Request {
-	steps := make([]payload.Step, 2+s.randBelow(s.steps-1))
+	steps := make([]payload.Step, 2+s.randBelow(s.maxTxnSteps-1))
 	appendStep := s.randBelow(len(steps)) // This step always appends, so that a transact operation is never read-only.
 	var written []string
 	for i := range steps {
@@ -112,7 +112,7 @@ func (s *txnSource) next(d Draw) history.Request {
 		if i > 0 {
 			key = d.More()
 		}
-		steps[i] = payload.Step{Op: payload.StepRead, Key: listName(key, int64(s.appends[key]/s.length))}
+		steps[i] = payload.Step{Op: payload.StepRead, Key: listName(key, int64(s.appends[key]/s.listLength))}
 		if d.Kind == history.Transact && (i == appendStep || s.randBelow(4) == 0) {
 			steps[i].Op = payload.StepAppend
 			written = append(written, steps[i].Key)
@@ -156,6 +156,6 @@ func appendedLists(req history.Request) (lists []string) {
 }
 
 func appendAndRead(_ plan.Load, send Send) {
-	send(singleStepProbe(probeID, history.Transact, FirstKey), "")
-	send(singleStepProbe(probeID, history.Query, FirstKey), strconv.Itoa(probeID))
+	send(singleStepProbe(firstProbeID, history.Transact, FirstKey), "")
+	send(singleStepProbe(firstProbeID, history.Query, FirstKey), strconv.Itoa(firstProbeID))
 }

@@ -54,7 +54,7 @@ var watchWorkload = Workload{
 			Doc: "interval of each watcher's progress requests; 0s for none",
 		},
 	},
-	Actors:   watchActors,
+	Actors:   newWatchActors,
 	Stream:   watchRequest,
 	Final:    kvWorkload.Final,
 	Exchange: putAndWatch,
@@ -107,7 +107,7 @@ func isMarker(value string) bool {
 	return len(value) == len(markerPrefix)+3 && strings.HasPrefix(value, markerPrefix)
 }
 
-func watchActors(l plan.Load, runSeed uint64) (all []Actor) {
+func newWatchActors(l plan.Load, runSeed uint64) (all []Actor) {
 	for _, r := range []payload.Role{payload.Live, payload.Resuming, payload.Past, payload.Future, payload.Slow} {
 		for range Settings(l.Settings).Count(watcherSettingName(r)) {
 			w := &watcher{
@@ -138,9 +138,9 @@ type watcher struct {
 	random   *rand.Rand
 	session  Session
 
-	nodeIndex           int           // selects the pinned node, modulo the number of nodes
-	first, next         int64         // the first revision of the load, and the next revision that the watcher needs
-	lastProgressRequest time.Duration // when the watcher last requested a progress notification
+	nodeIndex                   int           // selects the pinned node, modulo the number of nodes
+	firstRevision, nextRevision int64         // the first revision of the load, and the next revision that the watcher needs
+	lastProgressRequest         time.Duration // when the watcher last requested a progress notification
 
 	// The fields below are used in the [Draining] stage, in which the watcher reads up to the marker write.
 	done        bool          // the watcher has received the marker, or has given up
@@ -155,15 +155,15 @@ func (w *watcher) run(ctx context.Context, s Session) {
 	if !ok || s.Stage() == Draining {
 		return // without a start revision, the watcher cannot follow the events up to the marker
 	}
-	w.first = current + 1
-	w.next = w.first
+	w.firstRevision = current + 1
+	w.nextRevision = w.firstRevision
 	for compacted := false; ctx.Err() == nil && !w.done; {
-		if !w.draining(ctx) && !compacted {
+		if !w.isDraining(ctx) && !compacted {
 			w.chooseStartRevision(ctx)
 		}
-		req := history.Request{Kind: Watch, Key: watchPrefix, Data: Query{From: w.next, Watcher: string(w.role)}.Data()}
+		req := history.Request{Kind: Watch, Key: watchPrefix, Data: Query{From: w.nextRevision, Watcher: string(w.role)}.Data()}
 		op, _ := s.Do(ctx, req, w.timeout)
-		compacted = op.Outcome == history.OK && w.follow(ctx)
+		compacted = op.Outcome == history.OK && w.followWatch(ctx)
 		if !compacted {
 			w.switchNode(1)
 		}
@@ -186,9 +186,9 @@ func (w *watcher) chooseStartRevision(ctx context.Context) {
 	switch current, ok := w.currentRevision(ctx); {
 	case !ok:
 	case w.role == payload.Past:
-		w.next = max(w.first, current-w.random.Int64N(distance))
+		w.nextRevision = max(w.firstRevision, current-w.random.Int64N(distance))
 	default:
-		w.next = current + distance - w.random.Int64N(distance/2)
+		w.nextRevision = current + distance - w.random.Int64N(distance/2)
 	}
 }
 
@@ -205,7 +205,7 @@ func (w *watcher) switchNode(by int) {
 func (w *watcher) currentRevision(ctx context.Context) (current int64, ok bool) {
 	for {
 		if op, rep := w.session.Do(ctx, history.Request{Kind: Revision}, w.timeout); op.Outcome == history.OK {
-			return answerOf(rep).Revision, true
+			return decodeAnswer(rep).Revision, true
 		}
 		if w.session.Stage() == Draining || !w.session.Sleep(ctx, retryPause) {
 			return 0, false
@@ -214,19 +214,19 @@ func (w *watcher) currentRevision(ctx context.Context) (current int64, ok bool) 
 	}
 }
 
-// answerOf decodes a reply's payload. It ignores errors, because the checker reports a malformed payload.
-func answerOf(rep history.Reply) (a Answer) {
+// decodeAnswer decodes a reply's payload. It ignores errors, because the checker reports a malformed payload.
+func decodeAnswer(rep history.Reply) (a Answer) {
 	_ = json.Unmarshal([]byte(rep.Data), &a)
 	return a
 }
 
 // isDraining reports whether the marker, the last write that the watcher waits for, has been written. From then on the
 // watcher keeps its position and its watch.
-func (w *watcher) draining(ctx context.Context) bool {
+func (w *watcher) isDraining(ctx context.Context) bool {
 	if w.lastAdvance == 0 && w.session.Stage() == Draining {
 		if w.role == payload.Future {
 			current, _ := w.currentRevision(ctx)
-			w.done = w.done || w.next > current // The watcher is done if its watch starts after the marker.
+			w.done = w.done || w.nextRevision > current // The watcher is done if its watch starts after the marker.
 		}
 		w.lastAdvance = w.session.Now()
 	}
@@ -244,21 +244,21 @@ func (w *watcher) drainTimedOut(at, since time.Duration) bool {
 	return w.lastAdvance > 0 && at >= max(w.lastAdvance, since)+timeout
 }
 
-// advance updates the watcher's position from a response, and detects the marker.
-func (w *watcher) advance(a Answer) {
-	next := max(w.next, a.Progress+1, a.Compacted)
+// advancePosition updates the watcher's position from a response, and detects the marker.
+func (w *watcher) advancePosition(a Answer) {
+	next := max(w.nextRevision, a.Progress+1, a.Compacted)
 	for _, e := range a.Events {
 		next = max(next, e.Revision+1)
 		w.done = w.done || isMarker(e.Value)
 	}
-	if next > w.next && w.lastAdvance > 0 {
+	if next > w.nextRevision && w.lastAdvance > 0 {
 		w.lastAdvance = w.session.Now()
 	}
-	w.next = next
+	w.nextRevision = next
 }
 
-// follow reads the watch until it ends or is due to be replaced, and reports whether a compaction ended it.
-func (w *watcher) follow(ctx context.Context) (compacted bool) {
+// followWatch reads the watch until it ends or is due to be replaced, and reports whether a compaction ended it.
+func (w *watcher) followWatch(ctx context.Context) (compacted bool) {
 	s := w.session
 	stall := w.settings.Duration("stall")
 	opened := s.Now()
@@ -266,7 +266,7 @@ func (w *watcher) follow(ctx context.Context) (compacted bool) {
 	// A watch that starts at a future revision is not reopened before its first event.
 	waiting := w.role == payload.Future
 	for ctx.Err() == nil && !w.done {
-		draining := w.draining(ctx)
+		draining := w.isDraining(ctx)
 		if w.role == payload.Slow && s.Stage() == Loading && s.Now() < stallStart+stall {
 			s.Sleep(ctx, stall/readsPerStall)
 		} else if s.Now() > stallStart+2*stall {
@@ -274,7 +274,7 @@ func (w *watcher) follow(ctx context.Context) (compacted bool) {
 		}
 		began := s.Now()
 		a, ok := w.poll(ctx, w.drainTimedOut(began, opened))
-		w.advance(a)
+		w.advancePosition(a)
 		waiting = waiting && len(a.Events) == 0
 		switch {
 		case !ok || a.Closed != "" || a.Compacted > 0:
@@ -306,7 +306,7 @@ func (w *watcher) poll(ctx context.Context, recordEmpty bool) (a Answer, ok bool
 		w.lastProgressRequest = began
 	}
 	op, rep := w.session.Send(ctx, history.Request{Kind: Poll, Key: watchPrefix, Data: q.Data()}, pollWait+w.timeout)
-	a = answerOf(rep)
+	a = decodeAnswer(rep)
 	ok = op.Outcome == history.OK
 	if ok && !recordEmpty && len(a.Events) == 0 && a.Progress == 0 && a.Compacted == 0 && a.Closed == "" {
 		w.session.Sleep(ctx, began+pollWait/10-w.session.Now()) // the client may return without waiting
