@@ -19,8 +19,8 @@ import (
 	"brownout/internal/target/targettest"
 )
 
-// TestExternalLoginAndTLS runs one node of each real store. A client with the correct credentials must be served, and a
-// client without credentials must be refused.
+// TestExternalStoresAcceptCredentialsAndRefuseAnonymousClients runs one node of each real store with TLS. A client with
+// the correct credentials must be served, and a client without credentials must be refused.
 func TestExternalLoginAndTLS(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, name := range []string{"redis", "etcd", "nats", "zookeeper"} {

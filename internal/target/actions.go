@@ -34,6 +34,7 @@ func PrepareAction(groups []cluster.Group, p *plan.Plan, f plan.Fix) error {
 	return nil
 }
 
+// prepareTarget lets t set up what the action f will need: membership changes, extra programs or new settings.
 func prepareTarget(t cluster.Target, f plan.Fix) error {
 	if m, ok := t.(interface{ AllowMemberChanges() }); ok && (f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove) {
 		m.AllowMemberChanges()

@@ -141,7 +141,7 @@ func TestTargetAppendedToDefsCanBeLoadedAndRun(t *testing.T) {
 	t.Run("run", func(t *testing.T) {
 		needs.Host(t, needs.Root)
 		res := scenariotest.Run(t, file)
-		// A busy host may make the run inconclusive. The history is checked in that case too.
+		// A busy host may make the run inconclusive. The consistency of the history is checked in that case too.
 		if res.Verdict != scenariotest.Pass && res.Verdict != scenariotest.Inconclusive {
 			t.Errorf("%s: %s", res.Verdict, res.Why)
 		}

@@ -35,15 +35,19 @@ const Default = "kvserver"
 type Def struct {
 	kind.Kind
 	New kind.Constructor
-	// creates the target's clients; nil if the target uses the protocol of another Def (see [cluster.Speaker])
+	// Dialer creates the target's clients. It is nil if the target uses the protocol of another Def (see
+	// [cluster.Speaker]).
 	Dialer   workload.Dialer
 	Protocol string          // name of Dialer's protocol; default: the target's name
 	Recipe   *install.Recipe // build recipe for "brownout target build"; nil if the target cannot be built
 
-	RecoverWithin time.Duration     // time that a hunt allows the target to recover; 0 for the hunt's default
+	// RecoverWithin is the time that a hunt (a random search for bugs) allows the target to recover from faults. Zero
+	// selects the hunt's default.
+	RecoverWithin time.Duration
 	DurableConfig map[string]string // settings that make writes wait for fsync; nil if the default settings already do
-	// Variants returns groups of --set overrides that make the nth run of a hunt cover rare code paths. It also returns
-	// the moments (see package hunt) that cannot occur with those overrides. Variants may be nil.
+	// Variants returns groups of --set overrides that make the nth run of a hunt (a random search for bugs) cover rare
+	// code paths. It also returns the names of the coverage events ("moments" in package hunt) that cannot occur with
+	// those overrides. Variants may be nil.
 	Variants func(n int) (overrides [][]string, unreachable []string)
 }
 
