@@ -22,7 +22,8 @@ type Installed struct {
 	// Find returns the path and the full version of the program that matches the "version" setting. It is nil if the
 	// target has no such setting.
 	Find func(version string) (path, found string, err error)
-	// programs that planned restarts need, keyed by both the requested and the full version
+	// programs holds the versions of the program that planned restarts need. Each is stored under two keys: the
+	// requested version and the full version.
 	programs map[string]installedProgram
 }
 
@@ -65,8 +66,8 @@ func (t *Installed) Start(n *cluster.Node) (path string, config map[string]strin
 // Program implements [cluster.Installed].
 func (t *Installed) Program() (path, version string) { return t.Path, t.Version }
 
-// Furniture implements [cluster.Furnished]. It mounts the target's programs in the sandboxes, because they may be
-// outside the system directories.
+// Furniture implements [cluster.Furnished]. It returns the target's programs as paths to mount in the sandboxes,
+// because the programs may be outside the system directories.
 func (t *Installed) Furniture() cluster.Furniture {
 	show := []string{t.Path}
 	for _, p := range t.programs {

@@ -99,7 +99,7 @@ func (k Kind) WithDefaults(config map[string]string) map[string]string {
 type FieldError struct {
 	Field string
 	Err   error
-	Group string // node group whose program sets or inherits the field; may be empty
+	Group string // Group is the node group whose program sets or inherits the field. It may be empty.
 }
 
 func (e *FieldError) Error() string { return "target." + e.Field + ": " + e.Err.Error() }

@@ -9,7 +9,8 @@ import (
 // concurrent use.
 type NodeSettings struct {
 	mu sync.Mutex
-	// overrides by node name, for the node's next start and as of its latest start
+	// Both maps hold the overridden settings, keyed by node name. pending applies to a node's next start, and current
+	// is what its latest start used.
 	pending, current map[string]map[string]string
 }
 

@@ -26,17 +26,19 @@ const (
 
 // A Setting is one field of target.config.
 type Setting struct {
-	Name, Doc   string
-	Form        Form
-	Words       []string
-	Least, Most int64 // minimum and maximum of a count, a size in bytes or a duration in ns; unbounded if both are 0
+	Name, Doc string
+	Form      Form
+	Words     []string
+	// Least is the minimum value and the other field is the maximum, as a count, a size in bytes or a duration in
+	// nanoseconds. The value is unbounded if both are 0.
+	Least, Most int64
 	Default     string
 }
 
 // An Error describes an invalid value of a setting, with a hint on how to correct it.
 type Error struct {
 	Msg, Hint  string
-	Suggestion nearest.Suggestion // the words that Hint proposes, if any
+	Suggestion nearest.Suggestion // the similar valid values that Hint proposes, if any
 }
 
 func (e *Error) Error() string { return e.Msg }
