@@ -76,9 +76,9 @@ func Clients(c *cluster.Cluster) (to workload.Cluster) {
 	return to
 }
 
-// Conform is the conformance test of a target. It runs every key-value operation against c while the leader is killed
-// and restarted. The cluster must recover, the history must be linearizable, and the replicas of a [cluster.Replicated]
-// target must be equal.
+// Conform is the failover test that every target must pass. It runs every key-value operation against c while the
+// leader is killed and restarted. The cluster must recover, the history must be linearizable, and the replicas of a
+// [cluster.Replicated] target must be equal.
 func Conform(t *testing.T, c *cluster.Cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
