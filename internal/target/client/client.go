@@ -24,15 +24,15 @@ type Caller interface {
 type Opener interface {
 	// IsOpen reports whether there is a usable connection to a node.
 	IsOpen(addr string) bool
-	// Open connects to a node without sending an operation.
+	// Open connects to the node at addr without sending an operation.
 	Open(ctx context.Context, addr string, deadline time.Time) error
 }
 
 // An Asker is a [Caller] that can ask a node for the leader.
 type Asker interface {
 	Caller
-	// Leaders returns the address of each shard's leader as the node at addr reports it, or "" for a shard without one.
-	// A follower may return "" even if a leader exists.
+	// Leaders returns the address of each shard's leader as the node at addr reports it, or "" for a shard that has no
+	// leader. A follower may return "" even if a leader exists.
 	Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error)
 }
 
@@ -62,13 +62,14 @@ type Extender interface {
 
 // An Attempt is the result of sending an operation once.
 type Attempt struct {
-	Result  Result
-	Reply   history.Reply // set if Result is Answered; the Client fills in Reply.Node
-	Err     error         // set unless Result is Answered
-	To      string        // for Moved, the address to try next, or "" if it is unknown
-	From    string        // the address that replied, if it differs from the requested one, as for a replica read
-	Broken  bool          // the node did not reply at all, so the next attempt should use another node
-	Elected bool          // the reply shows that a leader election has taken place
+	Result Result
+	Reply  history.Reply // set if Result is Answered; the Client fills in Reply.Node
+	Err    error         // set unless Result is Answered
+	To     string        // the address to try next if Result is [Moved], or "" if that address is unknown
+	// From is the address of the node that replied, if that is not the requested node, as in a read from a replica.
+	From    string
+	Broken  bool // the node did not reply at all, so the next attempt should use another node
+	Elected bool // the reply shows that a leader election has taken place
 }
 
 // A Result classifies an attempt.
@@ -78,8 +79,8 @@ type Result int
 const (
 	Answered Result = iota
 	Never           // the operation was not applied and never will be, so a retry is safe
-	Moved           // not applied; the node redirected the client to another node
-	Refused         // not applied, and a retry is pointless
+	Moved           // the operation was not applied, and the node redirected the client to another node
+	Refused         // the operation was not applied, and a retry is pointless
 	Maybe           // unknown outcome: the operation may have been applied, or may be applied later
 )
 
@@ -99,7 +100,7 @@ const warmupStepTimeout = 2 * time.Second
 // A Client implements [workload.Client] for any target.
 type Client struct {
 	caller        Caller
-	opener        Opener // caller as an Opener, or nil if it is not one
+	opener        Opener // the same value as caller if it implements [Opener], and otherwise nil
 	shared        *sharedState
 	releaseShared func()     // drops this client's reference to shared
 	discovery     *discovery // nil if the leader cannot be queried and must be guessed
@@ -108,21 +109,23 @@ type Client struct {
 	direct        directClient
 	shardOf       func(key string) int
 
-	homeIndex            int  // index of the endpoint to try first
-	roundRobin           bool // set for "endpoints: round_robin"
-	followsLeader        bool // set for "endpoints: leader"
-	callerRoutes         bool // set for "endpoints: client", where the caller chooses the node
-	pinned               bool // the client leaves its home endpoint only to follow a redirect
-	followersRedirect    bool // followers serve no operations and redirect to the leader
-	recheckRoles         bool // the client queries the nodes' roles every recheckInterval
-	mayStayWithOldLeader bool // the client stays for one more timeout with a replaced leader that still claims to lead
+	homeIndex         int  // index of the endpoint to try first
+	roundRobin        bool // set for "endpoints: round_robin"
+	followsLeader     bool // set for "endpoints: leader"
+	callerRoutes      bool // true for "endpoints: client", where the caller chooses the node
+	pinned            bool // the client leaves its home endpoint only to follow a redirect
+	followersRedirect bool // followers serve no operations and redirect to the leader
+	recheckRoles      bool // the client queries the nodes' roles every recheckInterval
+	// mayStayWithOldLeader allows the client to keep using a replaced leader, which still claims to lead, until one
+	// more operation has timed out.
+	mayStayWithOldLeader bool
 	stayingWithOldLeader bool // the client is currently staying with a replaced leader
 
 	redirected bool        // the latest attempt ended in a redirect; used only for round-robin routing
 	failedAt   []time.Time // for each endpoint, when it last failed to reply; nil until the first such failure
 
 	leaders       []string  // for each shard, the leader address in use, or "" if there is none
-	suspects      []suspect // for each shard, the leader that most recently failed an attempt
+	suspects      []suspect // for each shard, the leader at which an attempt most recently failed
 	lastWriteAddr string    // address of the node that acknowledged the latest write
 }
 

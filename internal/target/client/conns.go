@@ -24,8 +24,8 @@ type Conns struct {
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Greet performs the protocol's handshake on each new connection. It is nil if there is no handshake.
 	Greet func(c *Conn) error
-	// Unasked reads unsolicited messages on an idle connection and reports whether the connection is still usable. It
-	// is nil if the servers send no such messages.
+	// Unasked reads unsolicited messages on an idle connection and reports whether the connection is still usable. The
+	// field is nil if the servers send no such messages.
 	Unasked func(c *Conn) bool
 
 	byAddr map[string]*Conn
@@ -40,13 +40,14 @@ type Conn struct {
 	lastRequestAnswered bool // the latest request got its reply, so no reply is in flight
 	replyOverdue        bool // the latest request timed out, and its reply may still arrive
 
-	// The following fields serve the load generator's event loop. See [workload.Direct].
+	// The following fields are used when the load generator's event loop sends a request itself. See [workload.Direct].
 	fd      int    // the socket's file descriptor, or -1 if it is not available
 	written int    // number of bytes of the current request that the event loop has already sent
-	unread  []byte // reply bytes that the event loop has received and In has not yet read
+	unread  []byte // reply bytes that the event loop has received and that the buffered reader has not yet read
 }
 
-// Use sets the underlying connection. A handshake may call Use to switch to TLS, provided that no input is buffered.
+// Use sets the underlying connection. A handshake may call this method to switch to TLS, provided that no input is
+// buffered.
 func (c *Conn) Use(conn net.Conn) {
 	c.Conn = conn
 	c.socket = newSocket(conn)
@@ -159,7 +160,7 @@ func (cs *Conns) Ask(
 	return true, nil
 }
 
-// Await waits for the first byte of a message. A read function passed to [Conns.Ask] calls Await if its protocol can
+// Await waits for the first byte of a message. A read function passed to [Conns.Ask] calls [Await] if its protocol can
 // skip late replies. The connection then survives a timeout, which spares a slow node a new handshake from every
 // client.
 func Await(in *bufio.Reader) error {
@@ -170,7 +171,7 @@ func Await(in *bufio.Reader) error {
 	return err
 }
 
-// A lateError is a timeout that occurred between messages, so the stream is still usable.
+// A lateReplyError is a timeout that occurred between messages, so the stream is still usable.
 type lateError struct{ error }
 
 func (e lateError) Unwrap() error { return e.error }
@@ -206,8 +207,8 @@ func (cs *Conns) IsOpen(addr string) bool {
 // Stale reports whether the peer has closed an idle connection or has sent data on it. It does not block.
 func Stale(conn net.Conn) bool { return stale(conn) }
 
-// readable reports whether a late reply can be read, as opposed to the end of the stream. Call it only once one of the
-// two has arrived.
+// hasLateReply reports whether a late reply can be read, as opposed to the end of the stream. Call it only after either
+// a reply or the end of the stream has arrived.
 func (c *Conn) readable() bool {
 	return c.SetDeadline(time.Now().Add(idleCheckThreshold)) == nil && Await(c.In) == nil
 }

@@ -12,7 +12,7 @@ import (
 
 func TestConnectionSurvivesTimeoutBetweenMessages(t *testing.T) {
 	for _, tt := range []struct {
-		name, before string // what the server sends before the timeout
+		name, before string // before is the data that the server sends before the timeout
 		after        func(net.Conn)
 		open         bool
 	}{

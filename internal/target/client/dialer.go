@@ -30,7 +30,7 @@ type Dialer struct {
 
 	clients, leaderClients atomic.Int64
 	mu                     sync.Mutex
-	// state of each cluster that has open clients, keyed by the cluster's endpoints
+	// shared holds the state of each cluster that has open clients, keyed by the cluster's endpoints.
 	shared map[string]*sharedState
 }
 
@@ -133,7 +133,7 @@ func (d *Dialer) acquireShared(to workload.Cluster, canQueryLeader bool) (s *sha
 	})
 }
 
-// MostClients implements [workload.Costly].
+// MostClients implements [workload.Costly]. It returns the maximum number of clients that perform the final reads.
 func (d *Dialer) MostClients() int { return d.Most }
 
 // findNearest connects to every node and returns the index of the endpoint with the fastest TCP handshake.

@@ -26,10 +26,12 @@ type directClient struct {
 	simple Simple
 
 	// The following fields describe the most recently prepared request.
-	shard         int
-	addr          string
-	conn          *Conn
-	resumedSentAt time.Time // when the request was sent, if the next Do must continue it; otherwise zero
+	shard int
+	addr  string
+	conn  *Conn
+	// resumedSentAt is the time at which the event loop sent a request that the next call of Do must finish. It is zero
+	// if there is no such request.
+	resumedSentAt time.Time
 }
 
 // Direct implements [workload.Director].

@@ -13,11 +13,14 @@ import (
 
 // The timing of leader discovery. It does not depend on the number of clients.
 const (
-	queryInterval     = 25 * time.Millisecond  // how often each node is queried while a client waits for a leader
-	queryOverlapDelay = 150 * time.Millisecond // time without a reply after which a node is also queried on another connection
-	queryTimeout      = 3 * time.Second        // time limit of one query
-	maxClaimAge       = 200 * time.Millisecond // how long a node's claim to lead is fresh enough for a client to connect to it
-	maxVoteAge        = time.Second            // how long a reply counts as a vote in the choice among several leaders
+	queryInterval = 25 * time.Millisecond // how often each node is queried while a client waits for a leader
+	// queryOverlapDelay is how long a query may go unanswered before the node is also queried on another connection.
+	queryOverlapDelay = 150 * time.Millisecond
+	queryTimeout      = 3 * time.Second // time limit of one query
+	// maxClaimAge is how long after a node has claimed to be the leader a client may still connect to it on that basis.
+	maxClaimAge = 200 * time.Millisecond
+	// maxVoteAge is how long a node's reply counts as a vote when several nodes claim to be the leader.
+	maxVoteAge = time.Second
 )
 
 // ErrNoRoles is the result of a leader query to a server that has no notion of a leader.
@@ -44,22 +47,22 @@ type discovery struct {
 	noRoles    bool            // no node reports roles
 }
 
-// A suspect is a leader that has failed an attempt. The client uses it again only if it claims its shard in a reply
-// received after the time since.
+// A suspectLeader is a leader at which an attempt has failed. The client uses that node again only if the node claims
+// to lead its shard in a reply that arrives after suspectedAt.
 type suspect struct {
 	addr     string
 	since    time.Time
 	timedOut bool
 }
 
-// newSuspect returns a suspect whose suspicion starts at the midpoint of the failed attempt. A leader that is merely
-// slow has replied to a leader query since then, so the client's next operation does not have to wait for another
-// reply.
+// newSuspectLeader returns a suspectLeader that is suspected from the midpoint of the failed attempt. A leader that is
+// merely slow has replied to a leader query since then, so the client's next operation does not have to wait for
+// another reply.
 func newSuspect(addr string, sent time.Time, timedOut bool) suspect {
 	return suspect{addr, sent.Add(time.Since(sent) / 2), timedOut}
 }
 
-// A nodeView holds a node's latest reply to a leader query.
+// A nodeStatus holds a node's latest reply to a leader query.
 type nodeView struct {
 	workload.Endpoint
 	leaders     []string
@@ -137,7 +140,8 @@ func (d *discovery) findLeader(ctx context.Context, deadline time.Time, shard in
 	}
 }
 
-// stillLeads reports whether a suspect claims to lead a shard again. It waits only briefly for the suspect's reply.
+// stillLeads reports whether a leader that failed an attempt has since claimed to lead the shard. It waits only briefly
+// for that node's reply.
 func (d *discovery) stillLeads(ctx context.Context, shard int, failed suspect) bool {
 	end := time.Now().Add(2 * queryInterval)
 	for pause := time.Millisecond; ; {

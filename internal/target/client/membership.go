@@ -9,10 +9,12 @@ import (
 // A membership tracks which endpoints are currently members of the store. If a run changes the membership, its
 // endpoints include nodes that have not joined yet or have been removed.
 type membership struct {
-	nodes       func() []workload.Node // returns the current members; nil if every endpoint is a member
-	lastNodes   []workload.Node
-	members     []int // indexes of the endpoints that are members
-	clientIndex int   // sequence number that assigns an "any" or "round_robin" client to a member; -1 for other clients
+	nodes     func() []workload.Node // returns the current members; nil if every endpoint is a member
+	lastNodes []workload.Node
+	members   []int // indexes of the endpoints that are members
+	// clientIndex is the client's sequence number, which assigns a client with "any" or "round_robin" routing to a
+	// member. It is -1 for other clients.
+	clientIndex int
 }
 
 // isMember reports whether the endpoint with the given index is a member.

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// recheckInterval is how often the supervisor is asked for the nodes' roles while operations succeed. A third-party
-// store may demote its leader without returning any error to the clients.
+// recheckInterval is how often the load generator asks brownout's main process for the nodes' roles while operations
+// succeed. A third-party store may demote its leader without returning any error to the clients.
 const recheckInterval = 250 * time.Millisecond
 
 // knownRoute returns the node to send an operation to, or "" if the leader must be found first. opener may be nil if
@@ -27,9 +27,10 @@ func (c *Client) knownRoute(shard int, req history.Request, opener Opener) strin
 	case c.followersRedirect && addr == "" && c.suspects[shard].addr == "":
 		return c.endpoints[c.homeIndex].Addr
 	}
-	// Stay only while the connection is open, because a new one may reach a node that has restarted as a follower.
+	// Keep using the leader only while the connection is open, because a new connection may reach a node that has
+	// restarted as a follower.
 	stay := addr != "" && (opener == nil || opener.IsOpen(addr)) && !d.isDeposed(shard, addr)
-	// The roles are out of date if all clients have been idle.
+	// If all clients have been idle, the known roles are out of date and the leader must be found again.
 	if !stay || (c.recheckRoles && d.sinceLastQuery(addr) >= 2*recheckInterval) {
 		return ""
 	}

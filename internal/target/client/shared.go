@@ -23,7 +23,8 @@ type sharedState struct {
 	down        map[string]outage    // nodes that are unreachable, by address
 	connectedAt map[string]time.Time // time of the latest successful connection, by address
 	idleAskers  map[string][]Asker   // idle callers for leader queries, by address
-	// the leader according to redirects and acknowledged writes; "" before the first redirect
+	// knownLeader is the leader's address according to redirects and acknowledged writes. It is "" before the first
+	// redirect.
 	knownLeader string
 }
 
@@ -39,7 +40,7 @@ func (s *sharedState) close() {
 	}
 	for _, idle := range s.idleAskers {
 		for _, a := range idle {
-			_ = a.Close() // The error does not matter, because an Asker sends no writes.
+			_ = a.Close() // The error does not matter, because an [Asker] sends no writes.
 		}
 	}
 }

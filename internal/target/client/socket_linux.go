@@ -68,7 +68,7 @@ func (s *fastSocket) sendRequest(request []byte) (int, error) {
 	s.n = 0
 	s.errno = 0
 	s.attempted = false
-	_ = s.raw.Read(s.send) // The Write below or the next Read returns the same error.
+	_ = s.raw.Read(s.send) // The error is ignored, because the Write below or the next Read returns the same error.
 	switch {
 	case s.n == len(request):
 		return s.n, nil

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/sys/epoll"
 )
 
-// stale reports whether the peer has closed an idle connection or has sent unsolicited bytes on it. It does not block.
+// isStale reports whether the peer has closed an idle connection or has sent unsolicited bytes on it. It does not
+// block.
 func stale(conn net.Conn) bool {
 	sc, ok := access.Socket(conn).(syscall.Conn)
 	if !ok {
