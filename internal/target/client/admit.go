@@ -9,8 +9,8 @@ import (
 
 // An Admitter is a [Caller] whose server checks a client's credentials only when the first request arrives.
 type Admitter interface {
-	// Admit sends a request without side effects, to test whether the server accepts the client. key is one of the
-	// workload's keys. ctx has a deadline.
+	// Admit tests whether the server accepts the client's credentials, by sending a request without side effects. key
+	// is one of the workload's keys. ctx has a deadline.
 	Admit(ctx context.Context, addr, key string) error
 }
 
