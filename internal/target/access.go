@@ -11,8 +11,8 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// maxPEM is the size limit, in bytes, of each PEM file that target.tls names.
-const maxPEM = 1 << 20
+// maxPEMBytes is the size limit, in bytes, of each PEM file that target.tls names.
+const maxPEMBytes = 1 << 20
 
 // Access returns the credentials and TLS settings of a target. It reads the files of target.tls, resolving relative
 // paths against dir. It returns nil for a target with neither auth nor tls.
@@ -53,7 +53,7 @@ func readPEM(dir, path string) ([]byte, error) {
 	switch st, err := os.Stat(path); {
 	case errors.Is(err, os.ErrNotExist):
 		return nil, fmt.Errorf("%s: no such file; paths are relative to the scenario's directory", path)
-	case err == nil && (!st.Mode().IsRegular() || st.Size() > maxPEM):
+	case err == nil && (!st.Mode().IsRegular() || st.Size() > maxPEMBytes):
 		return nil, fmt.Errorf("%s is not a PEM file of at most 1 MiB", path)
 	}
 	return os.ReadFile(path)

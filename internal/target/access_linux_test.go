@@ -21,7 +21,7 @@ import (
 
 // TestExternalStoresAcceptCredentialsAndRefuseAnonymousClients runs one node of each real store with TLS. A client with
 // the correct credentials must be served, and a client without credentials must be refused.
-func TestExternalLoginAndTLS(t *testing.T) {
+func TestExternalStoresAcceptCredentialsAndRefuseAnonymousClients(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, name := range []string{"redis", "etcd", "nats", "zookeeper"} {
 		t.Run(name, func(t *testing.T) {

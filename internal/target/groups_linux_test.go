@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestGroupsCreatesOneTargetPerGroup(t *testing.T) {
+func TestEachNodeGroupGetsItsOwnCommandAndSettings(t *testing.T) {
 	proxy := &plan.Program{Command: []string{"sh", "{name}", "{peers <ip>}"}, Port: 80, Client: []string{"redis"}}
 	groups, err := Groups(plan.Target{
 		Kind: "kvserver", Nodes: 3, Config: map[string]string{"log": "bolt"}, Downstream: map[string]string{},

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestGuarantees(t *testing.T) {
+func TestGuaranteesFollowEachTargetsSettings(t *testing.T) {
 	summarize := func(c run.Claim) string {
 		if c.Text == "" {
 			t.Errorf("a claim without a text: %+v", c)

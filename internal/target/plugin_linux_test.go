@@ -126,7 +126,7 @@ timeline: {warmup: 200ms, baseline: 1s}
 expect: [linearizable]
 `
 
-func TestTargetAppendedToDefsCanBeLoadedAndRun(t *testing.T) {
+func TestNewlyRegisteredTargetCanBeLoadedAndRun(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "memo.yaml")
 	if err := os.WriteFile(file, []byte(memoScenario), 0o644); err != nil {
 		t.Fatal(err)

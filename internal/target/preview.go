@@ -23,9 +23,9 @@ type NodeCommand struct {
 func Commands(t plan.Target, dir string) (out []NodeCommand) {
 	places := program.Planned(t)
 	var nodes []*cluster.Node
-	container := func(g plan.Group) bool { return g.Program != nil && g.Program.Container != nil }
+	isContainer := func(g plan.Group) bool { return g.Program != nil && g.Program.Container != nil }
 	// Do not construct container targets for a preview, because their constructor unpacks images.
-	if !slices.ContainsFunc(t.Groups, container) {
+	if !slices.ContainsFunc(t.Groups, isContainer) {
 		if groups, err := Groups(t, dir); err == nil {
 			nodes = cluster.NewNodes(".", groups)
 			places = program.Places(nodes[0])
