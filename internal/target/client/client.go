@@ -102,8 +102,8 @@ type Client struct {
 	caller        Caller
 	opener        Opener // the same value as caller if it implements [Opener], and otherwise nil
 	shared        *sharedState
-	releaseShared func()     // drops this client's reference to shared
-	discovery     *discovery // nil if the leader cannot be queried and must be guessed
+	releaseShared func()           // drops this client's reference to shared
+	discovery     *leaderDiscovery // nil if the leader cannot be queried and must be guessed
 	endpoints     []workload.Endpoint
 	membership    membership
 	direct        directClient
@@ -124,9 +124,9 @@ type Client struct {
 	redirected bool        // the latest attempt ended in a redirect; used only for round-robin routing
 	failedAt   []time.Time // for each endpoint, when it last failed to reply; nil until the first such failure
 
-	leaders       []string  // for each shard, the leader address in use, or "" if there is none
-	suspects      []suspect // for each shard, the leader at which an attempt most recently failed
-	lastWriteAddr string    // address of the node that acknowledged the latest write
+	leaders        []string        // for each shard, the leader address in use, or "" if there is none
+	suspectLeaders []suspectLeader // for each shard, the leader at which an attempt most recently failed
+	lastWriteAddr  string          // address of the node that acknowledged the latest write
 }
 
 // Close implements [workload.Client].
@@ -152,7 +152,7 @@ func (c *Client) ShardOf(key string) int { return c.shardOf(key) }
 // Warm implements [workload.Warmer]: it finds the leaders and connects to the nodes that the
 // client will use. A node that cannot be reached is left for the operations to report.
 func (c *Client) Warm(ctx context.Context) error {
-	c.followMembers()
+	c.adaptToMembership()
 	var addrs []string
 	if !c.followsLeader {
 		addrs = append(addrs, c.endpoints[c.homeIndex].Addr)
@@ -165,7 +165,7 @@ func (c *Client) Warm(ctx context.Context) error {
 	for shard := range c.leaders {
 		switch {
 		case c.discovery != nil && (c.followsLeader || c.followersRedirect):
-			addr, err := c.discovery.findLeader(ctx, time.Now().Add(warmupStepTimeout), shard, suspect{})
+			addr, err := c.discovery.findLeader(ctx, time.Now().Add(warmupStepTimeout), shard, suspectLeader{})
 			if errors.Is(err, ErrNoRoles) {
 				addr = c.endpoints[c.homeIndex].Addr
 			}
@@ -258,9 +258,9 @@ func (c *Client) sendUnrouted(ctx context.Context, deadline time.Time, req histo
 func (c *Client) routeAndSend(
 	ctx context.Context, deadline time.Time, shard int, req history.Request,
 ) (Attempt, error) {
-	c.followMembers()
+	c.adaptToMembership()
 	if s, ok := c.caller.(Spreader); ok && s.Spreads(req) {
-		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.nextEndpoint()].Addr)
+		addr := cmp.Or(c.leaders[shard], c.suspectLeaders[shard].addr, c.endpoints[c.nextEndpoint()].Addr)
 		a := c.caller.Call(ctx, addr, deadline, req)
 		a.From = cmp.Or(a.From, addr)
 		if a.Result == Moved {

@@ -41,9 +41,9 @@ type Conn struct {
 	replyOverdue        bool // the latest request timed out, and its reply may still arrive
 
 	// The following fields are used when the load generator's event loop sends a request itself. See [workload.Direct].
-	fd      int    // the socket's file descriptor, or -1 if it is not available
-	written int    // number of bytes of the current request that the event loop has already sent
-	unread  []byte // reply bytes that the event loop has received and that the buffered reader has not yet read
+	fd           int    // the socket's file descriptor, or -1 if it is not available
+	bytesWritten int    // number of bytes of the current request that the event loop has already sent
+	unreadBytes  []byte // reply bytes that the event loop has received and that the buffered reader has not yet read
 }
 
 // Use sets the underlying connection. A handshake may call this method to switch to TLS, provided that no input is
@@ -58,11 +58,11 @@ func (c *Conn) Use(conn net.Conn) {
 type connReader struct{ *Conn }
 
 func (r connReader) Read(p []byte) (int, error) {
-	if len(r.unread) == 0 {
+	if len(r.unreadBytes) == 0 {
 		return r.socket.Read(p)
 	}
-	n := copy(p, r.unread)
-	r.unread = r.unread[n:]
+	n := copy(p, r.unreadBytes)
+	r.unreadBytes = r.unreadBytes[n:]
 	return n, nil
 }
 
@@ -116,13 +116,13 @@ func (cs *Conns) Ask(
 	ctx context.Context, addr string, deadline time.Time, request []byte, read func(in *bufio.Reader) error,
 ) (sent bool, err error) {
 	conn := cs.byAddr[addr]
-	if conn == nil || conn.written == 0 {
+	if conn == nil || conn.bytesWritten == 0 {
 		if conn, err = cs.connect(ctx, addr, deadline); err != nil {
 			return false, err
 		}
 	}
-	written := min(conn.written, len(request))
-	conn.written = 0
+	written := min(conn.bytesWritten, len(request))
+	conn.bytesWritten = 0
 	if err := conn.SetDeadline(deadline); err != nil {
 		cs.Drop(addr)
 		return written > 0, err
@@ -146,14 +146,14 @@ func (cs *Conns) Ask(
 	}
 	err = read(conn.In)
 	conn.lastRequestAnswered = err == nil
-	_, conn.replyOverdue = errors.AsType[lateError](err)
+	_, conn.replyOverdue = errors.AsType[lateReplyError](err)
 	if err != nil {
 		if !conn.replyOverdue {
 			cs.Drop(addr)
 		}
 		return true, &NoAnswerError{err}
 	}
-	if conn.In.Buffered()+len(conn.unread) > 0 { // The server sent more replies than there were requests.
+	if conn.In.Buffered()+len(conn.unreadBytes) > 0 { // The server sent more replies than there were requests.
 		cs.Drop(addr)
 	}
 	conn.lastUsed = time.Now()
@@ -166,15 +166,15 @@ func (cs *Conns) Ask(
 func Await(in *bufio.Reader) error {
 	_, err := in.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return lateError{err}
+		return lateReplyError{err}
 	}
 	return err
 }
 
 // A lateReplyError is a timeout that occurred between messages, so the stream is still usable.
-type lateError struct{ error }
+type lateReplyError struct{ error }
 
-func (e lateError) Unwrap() error { return e.error }
+func (e lateReplyError) Unwrap() error { return e.error }
 
 // A NoAnswerError reports a request that was sent and got no reply.
 type NoAnswerError struct{ Err error }
@@ -186,7 +186,7 @@ func (e *NoAnswerError) Unwrap() error { return e.Err }
 func (cs *Conns) IsOpen(addr string) bool {
 	conn := cs.byAddr[addr]
 	if conn != nil && conn.replyOverdue {
-		if Retransmitting(conn.Conn) || (stale(conn.Conn) && !conn.readable()) {
+		if Retransmitting(conn.Conn) || (isStale(conn.Conn) && !conn.hasLateReply()) {
 			cs.Drop(addr)
 			return false
 		}
@@ -196,7 +196,7 @@ func (cs *Conns) IsOpen(addr string) bool {
 		return conn != nil
 	}
 	// The peer may have closed the idle connection. Detect that before sending, while a retry is still safe.
-	if stale(conn.Conn) && (cs.Unasked == nil || !cs.Unasked(conn) || stale(conn.Conn)) {
+	if isStale(conn.Conn) && (cs.Unasked == nil || !cs.Unasked(conn) || isStale(conn.Conn)) {
 		cs.Drop(addr)
 		return false
 	}
@@ -205,11 +205,11 @@ func (cs *Conns) IsOpen(addr string) bool {
 }
 
 // Stale reports whether the peer has closed an idle connection or has sent data on it. It does not block.
-func Stale(conn net.Conn) bool { return stale(conn) }
+func Stale(conn net.Conn) bool { return isStale(conn) }
 
 // hasLateReply reports whether a late reply can be read, as opposed to the end of the stream. Call it only after either
 // a reply or the end of the stream has arrived.
-func (c *Conn) readable() bool {
+func (c *Conn) hasLateReply() bool {
 	return c.SetDeadline(time.Now().Add(idleCheckThreshold)) == nil && Await(c.In) == nil
 }
 

@@ -28,8 +28,8 @@ type Dialer struct {
 	// Most is the maximum number of clients that perform the final reads, or 0 for no limit.
 	Most int
 
-	clients, leaderClients atomic.Int64
-	mu                     sync.Mutex
+	spreadClientCount, leaderClientCount atomic.Int64
+	mu                                   sync.Mutex
 	// shared holds the state of each cluster that has open clients, keyed by the cluster's endpoints.
 	shared map[string]*sharedState
 }
@@ -47,17 +47,17 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	}
 	shards := max(1, to.Shards)
 	c := &Client{
-		endpoints: to.Endpoints, leaders: make([]string, shards), suspects: make([]suspect, shards),
+		endpoints: to.Endpoints, leaders: make([]string, shards), suspectLeaders: make([]suspectLeader, shards),
 		shardOf: func(string) int { return 0 }, followersRedirect: d.Redirects != nil && d.Redirects(to),
 		recheckRoles: to.LeaderOf != nil, membership: membership{nodes: to.Nodes, clientIndex: -1},
 	}
 	switch to.Prefer {
 	case "leader", "":
 		c.followsLeader = true
-		c.mayStayWithOldLeader = d.leaderClients.Add(1)%2 == 0
+		c.mayStayWithOldLeader = d.leaderClientCount.Add(1)%2 == 0
 	case plan.RouteAny, plan.RouteRoundRobin:
 		c.roundRobin = to.Prefer == plan.RouteRoundRobin
-		c.membership.clientIndex = int(d.clients.Add(1) - 1)
+		c.membership.clientIndex = int(d.spreadClientCount.Add(1) - 1)
 		c.homeIndex = c.membership.clientIndex % len(to.Endpoints)
 	case "nearest":
 	case workload.ByClient:
@@ -79,13 +79,13 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	}
 	c.opener, _ = c.caller.(Opener)
 	c.direct.c = c
-	c.direct.simple, _ = c.caller.(Simple)
+	c.direct.caller, _ = c.caller.(Simple)
 	_, canQueryLeader := c.caller.(Asker)
 	c.shared, c.releaseShared = d.acquireShared(to, canQueryLeader)
 	c.discovery = c.shared.discovery
 	if to.Prefer == "nearest" {
-		c.shared.nearestOnce.Do(func() { c.shared.nearest = findNearest(ctx, to.Endpoints) })
-		c.homeIndex = c.shared.nearest
+		c.shared.nearestOnce.Do(func() { c.shared.nearestIndex = findNearest(ctx, to.Endpoints) })
+		c.homeIndex = c.shared.nearestIndex
 	}
 	return c, nil
 }
@@ -99,15 +99,15 @@ func (d *Dialer) acquireShared(to workload.Cluster, canQueryLeader bool) (s *sha
 	s = d.shared[id]
 	if s == nil {
 		s = &sharedState{
-			down: map[string]outage{}, connectedAt: map[string]time.Time{},
-			idleAskers: map[string][]Asker{},
+			downNodes: map[string]outage{}, connectedAt: map[string]time.Time{},
+			idleLeaderQueriers: map[string][]Asker{},
 		}
 		switch {
 		case len(to.Endpoints) == 1:
 		case to.LeaderOf != nil:
-			s.discovery = newDiscovery(to, queryViaSupervisor(to))
+			s.discovery = newLeaderDiscovery(to, newSupervisorLeaderQuery(to))
 		case canQueryLeader && to.Options[OptionForeign] == "":
-			s.discovery = newDiscovery(to, s.queryWithAskers(func() (Asker, error) {
+			s.discovery = newLeaderDiscovery(to, s.newPooledLeaderQuery(func() (Asker, error) {
 				c, err := d.New(to)
 				a, _ := c.(Asker)
 				return a, err

@@ -23,7 +23,7 @@ type Simple interface {
 // A directClient implements [workload.Direct]. It lets the load generator's event loop send a Client's operations.
 type directClient struct {
 	c      *Client
-	simple Simple
+	caller Simple
 
 	// The following fields describe the most recently prepared request.
 	shard int
@@ -36,7 +36,7 @@ type directClient struct {
 
 // Direct implements [workload.Director].
 func (c *Client) Direct() workload.Direct {
-	if c.direct.simple == nil || c.callerRoutes {
+	if c.direct.caller == nil || c.callerRoutes {
 		return nil
 	}
 	return &c.direct
@@ -46,10 +46,10 @@ func (d *directClient) Prepare(req history.Request, b []byte) (fd int, request [
 	if !req.Kind.KeyValue() {
 		return 0, nil
 	}
-	d.c.followMembers()
+	d.c.adaptToMembership()
 	d.shard = d.c.shardOf(req.Key)
 	d.addr = d.c.knownRoute(d.shard, req, nil)
-	d.conn, request = d.simple.Encode(b, d.addr, req)
+	d.conn, request = d.caller.Encode(b, d.addr, req)
 	if d.conn == nil || d.conn.replyOverdue || d.conn.fd < 0 {
 		return 0, nil
 	}
@@ -69,7 +69,7 @@ func (d *directClient) Parse(req history.Request, received []byte) (history.Repl
 	defer replyParserPool.Put(p)
 	p.source.Reset(received)
 	p.in.Reset(&p.source)
-	rep, err := d.simple.Decode(req, p.in)
+	rep, err := d.caller.Decode(req, p.in)
 	if err != nil || p.in.Buffered()+p.source.Len() > 0 {
 		return rep, false
 	}
@@ -80,6 +80,6 @@ func (d *directClient) Parse(req history.Request, received []byte) (history.Repl
 
 func (d *directClient) Resume(sent time.Time, written int, received []byte) {
 	d.resumedSentAt = sent
-	d.conn.written = written
-	d.conn.unread = received
+	d.conn.bytesWritten = written
+	d.conn.unreadBytes = received
 }

@@ -30,17 +30,17 @@ var ErrNoRoles = errors.New("the server does not report roles")
 // for that shard.
 type leaderQueryFunc func(ctx context.Context, node workload.Endpoint) ([]string, error)
 
-// A discovery finds the leaders for all clients of a cluster. Only a node's own claim to lead counts, since followers
+// A leaderDiscovery finds the leaders for all clients of a cluster. Only a node's own claim to lead counts, since followers
 // keep naming a leader that is down or has rejoined as a follower. Nodes are polled independently, so an unresponsive
 // node does not delay the others.
-type discovery struct {
+type leaderDiscovery struct {
 	query  leaderQueryFunc
 	ctx    context.Context // parent context of all queries
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
 	mu         sync.Mutex
-	nodes      []nodeView
+	nodes      []nodeStatus
 	numWaiting int             // number of clients that are waiting for a leader
 	polling    bool            // the poll goroutine is running
 	wakeups    []chan struct{} // one per shard; closed and replaced to wake the waiting clients
@@ -49,21 +49,21 @@ type discovery struct {
 
 // A suspectLeader is a leader at which an attempt has failed. The client uses that node again only if the node claims
 // to lead its shard in a reply that arrives after suspectedAt.
-type suspect struct {
-	addr     string
-	since    time.Time
-	timedOut bool
+type suspectLeader struct {
+	addr        string
+	suspectedAt time.Time
+	timedOut    bool
 }
 
 // newSuspectLeader returns a suspectLeader that is suspected from the midpoint of the failed attempt. A leader that is
 // merely slow has replied to a leader query since then, so the client's next operation does not have to wait for
 // another reply.
-func newSuspect(addr string, sent time.Time, timedOut bool) suspect {
-	return suspect{addr, sent.Add(time.Since(sent) / 2), timedOut}
+func newSuspectLeader(addr string, sent time.Time, timedOut bool) suspectLeader {
+	return suspectLeader{addr, sent.Add(time.Since(sent) / 2), timedOut}
 }
 
 // A nodeStatus holds a node's latest reply to a leader query.
-type nodeView struct {
+type nodeStatus struct {
 	workload.Endpoint
 	leaders     []string
 	err         error
@@ -73,7 +73,7 @@ type nodeView struct {
 }
 
 // reportedLeader returns the address that the node named as the shard's leader, or "" if it named none.
-func (v *nodeView) reportedLeader(shard int) string {
+func (v *nodeStatus) reportedLeader(shard int) string {
 	if shard < len(v.leaders) {
 		return v.leaders[shard]
 	}
@@ -82,15 +82,15 @@ func (v *nodeView) reportedLeader(shard int) string {
 
 // claimsLead reports whether the node claims to lead a shard. If the other nodes report roles, a node that reports no
 // role is assumed to be their leader.
-func (v *nodeView) claimsLead(shard int) bool {
+func (v *nodeStatus) claimsLead(shard int) bool {
 	return v.reportedLeader(shard) == v.Addr || errors.Is(v.err, ErrNoRoles)
 }
 
-func newDiscovery(to workload.Cluster, ask leaderQueryFunc) *discovery {
-	d := &discovery{query: ask}
+func newLeaderDiscovery(to workload.Cluster, ask leaderQueryFunc) *leaderDiscovery {
+	d := &leaderDiscovery{query: ask}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	for _, e := range to.Endpoints {
-		d.nodes = append(d.nodes, nodeView{Endpoint: e})
+		d.nodes = append(d.nodes, nodeStatus{Endpoint: e})
 	}
 	for range max(1, to.Shards) {
 		d.wakeups = append(d.wakeups, make(chan struct{}))
@@ -98,14 +98,14 @@ func newDiscovery(to workload.Cluster, ask leaderQueryFunc) *discovery {
 	return d
 }
 
-func (d *discovery) close() {
+func (d *leaderDiscovery) close() {
 	d.cancel()
 	d.wg.Wait()
 }
 
 // findLeader waits until a node claims to lead a shard, and returns its address. It returns [ErrNoRoles] if the store
 // has no leaders, so that any node can be used.
-func (d *discovery) findLeader(ctx context.Context, deadline time.Time, shard int, failed suspect) (string, error) {
+func (d *leaderDiscovery) findLeader(ctx context.Context, deadline time.Time, shard int, failed suspectLeader) (string, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	began := time.Now()
@@ -117,7 +117,7 @@ func (d *discovery) findLeader(ctx context.Context, deadline time.Time, shard in
 		}
 		v := d.bestLeader(shard, failed.addr)
 		if v != nil && began.Sub(v.repliedAt) < maxClaimAge &&
-			(v.Addr != failed.addr || v.repliedAt.After(failed.since)) {
+			(v.Addr != failed.addr || v.repliedAt.After(failed.suspectedAt)) {
 			return v.Addr, nil
 		}
 		if ctx.Err() != nil {
@@ -142,12 +142,12 @@ func (d *discovery) findLeader(ctx context.Context, deadline time.Time, shard in
 
 // stillLeads reports whether a leader that failed an attempt has since claimed to lead the shard. It waits only briefly
 // for that node's reply.
-func (d *discovery) stillLeads(ctx context.Context, shard int, failed suspect) bool {
+func (d *leaderDiscovery) stillLeads(ctx context.Context, shard int, failed suspectLeader) bool {
 	end := time.Now().Add(2 * queryInterval)
 	for pause := time.Millisecond; ; {
 		d.mu.Lock()
-		v := d.viewOf(failed.addr)
-		answered := v.repliedAt.After(failed.since)
+		v := d.statusOf(failed.addr)
+		answered := v.repliedAt.After(failed.suspectedAt)
 		leads := v.claimsLead(shard)
 		d.mu.Unlock()
 		if answered || !backOff(ctx, end, &pause) {
@@ -158,8 +158,8 @@ func (d *discovery) stillLeads(ctx context.Context, shard int, failed suspect) b
 
 // bestLeader returns the node that the most nodes name as a shard's leader, among the nodes that claim to lead it. It
 // returns nil if there is no such claim.
-func (d *discovery) bestLeader(shard int, suspect string) (best *nodeView) {
-	recent := func(v *nodeView) bool { return time.Since(v.repliedAt) < maxVoteAge }
+func (d *leaderDiscovery) bestLeader(shard int, suspect string) (best *nodeStatus) {
+	recent := func(v *nodeStatus) bool { return time.Since(v.repliedAt) < maxVoteAge }
 	maxVotes := 0
 	for i := range d.nodes {
 		v := &d.nodes[i]
@@ -180,7 +180,7 @@ func (d *discovery) bestLeader(shard int, suspect string) (best *nodeView) {
 	return best
 }
 
-func (d *discovery) allAnswered() bool {
+func (d *leaderDiscovery) allAnswered() bool {
 	for i := range d.nodes {
 		if d.nodes[i].repliedAt.IsZero() {
 			return false
@@ -190,7 +190,7 @@ func (d *discovery) allAnswered() bool {
 }
 
 // noLeaderError returns the error for an operation that found no leader before its deadline.
-func (d *discovery) noLeaderError() error {
+func (d *leaderDiscovery) noLeaderError() error {
 	var views []string
 	for _, v := range d.nodes {
 		switch {
@@ -209,10 +209,10 @@ func (d *discovery) noLeaderError() error {
 // isDeposed reports whether a client must stop using a node as the leader. That is the case if the node has reported
 // that it does not lead, or if it is unreachable and another node leads. Like real clients, these clients stay with a
 // leader that is only cut off from its peers.
-func (d *discovery) isDeposed(shard int, addr string) bool {
+func (d *leaderDiscovery) isDeposed(shard int, addr string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	v := d.viewOf(addr)
+	v := d.statusOf(addr)
 	if d.noRoles || v.repliedAt.IsZero() || v.claimsLead(shard) {
 		return false
 	}
@@ -229,10 +229,10 @@ func (d *discovery) isDeposed(shard int, addr string) bool {
 
 // markUnreachable discards a node's latest reply because a client got no response from the node. It does nothing if the
 // node has just replied to a leader query, because the node is then merely slow.
-func (d *discovery) markUnreachable(failed suspect, err error) {
+func (d *leaderDiscovery) markUnreachable(failed suspectLeader, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if v := d.viewOf(failed.addr); v.err == nil && !v.repliedAt.IsZero() && v.repliedAt.Before(failed.since) &&
+	if v := d.statusOf(failed.addr); v.err == nil && !v.repliedAt.IsZero() && v.repliedAt.Before(failed.suspectedAt) &&
 		time.Since(v.repliedAt) > 2*queryInterval {
 		v.leaders = nil
 		v.err = err
@@ -240,20 +240,20 @@ func (d *discovery) markUnreachable(failed suspect, err error) {
 }
 
 // refresh starts a background query to each node that has not been queried within interval.
-func (d *discovery) refresh(interval time.Duration) {
+func (d *leaderDiscovery) refresh(interval time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.queryAll(interval)
 }
 
 // sinceLastQuery returns how long ago a node was last queried.
-func (d *discovery) sinceLastQuery(addr string) time.Duration {
+func (d *leaderDiscovery) sinceLastQuery(addr string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return time.Since(d.viewOf(addr).lastQueryAt)
+	return time.Since(d.statusOf(addr).lastQueryAt)
 }
 
-func (d *discovery) viewOf(addr string) *nodeView {
+func (d *leaderDiscovery) statusOf(addr string) *nodeStatus {
 	for i := range d.nodes {
 		if d.nodes[i].Addr == addr {
 			return &d.nodes[i]
@@ -263,7 +263,7 @@ func (d *discovery) viewOf(addr string) *nodeView {
 }
 
 // poll queries the nodes periodically for as long as any client is waiting for a leader.
-func (d *discovery) poll() {
+func (d *leaderDiscovery) poll() {
 	tick := time.NewTicker(queryInterval)
 	defer tick.Stop()
 	for more := true; more; {
@@ -283,7 +283,7 @@ func (d *discovery) poll() {
 }
 
 // queryAll starts a query to each node that has not been queried within interval. d.mu must be held.
-func (d *discovery) queryAll(interval time.Duration) {
+func (d *leaderDiscovery) queryAll(interval time.Duration) {
 	now := time.Now()
 	for i := range d.nodes {
 		v := &d.nodes[i]
@@ -303,7 +303,7 @@ func (d *discovery) queryAll(interval time.Duration) {
 }
 
 // recordReply stores a node's reply to a leader query, and wakes the waiting clients that may be able to proceed.
-func (d *discovery) recordReply(v *nodeView, queriedAt time.Time, leaders []string, err error) {
+func (d *leaderDiscovery) recordReply(v *nodeStatus, queriedAt time.Time, leaders []string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if queriedAt.Before(v.queriedAt) {

@@ -40,9 +40,9 @@ func (r *membership) update(endpoints []workload.Endpoint) bool {
 	return changed
 }
 
-// followMembers moves the client off a node that is not a member. After each membership change, "any" clients are
+// adaptToMembership moves the client off a node that is not a member. After each membership change, "any" clients are
 // redistributed over the members, so that a new member gets its share of the load.
-func (c *Client) followMembers() {
+func (c *Client) adaptToMembership() {
 	r := &c.membership
 	if r.nodes == nil {
 		return

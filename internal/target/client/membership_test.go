@@ -7,7 +7,7 @@ import (
 	"brownout/internal/workload"
 )
 
-func TestClientsSpreadOverTheCurrentMembers(t *testing.T) {
+func TestClientsAreRedistributedWhenMembershipChanges(t *testing.T) {
 	endpoints := []workload.Endpoint{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}, {Node: "n4"}}
 	var members []workload.Node
 	var clients []*Client
@@ -29,7 +29,7 @@ func TestClientsSpreadOverTheCurrentMembers(t *testing.T) {
 		}
 		got := make([]int, len(endpoints))
 		for _, c := range clients {
-			c.followMembers()
+			c.adaptToMembership()
 			got[c.homeIndex]++
 		}
 		if !slices.Equal(got, tt.want) {

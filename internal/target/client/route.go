@@ -24,7 +24,7 @@ func (c *Client) knownRoute(shard int, req history.Request, opener Opener) strin
 		return c.endpoints[c.nextEndpoint()].Addr
 	case d == nil:
 		return c.guessLeader(shard, req)
-	case c.followersRedirect && addr == "" && c.suspects[shard].addr == "":
+	case c.followersRedirect && addr == "" && c.suspectLeaders[shard].addr == "":
 		return c.endpoints[c.homeIndex].Addr
 	}
 	// Keep using the leader only while the connection is open, because a new connection may reach a node that has
@@ -50,12 +50,12 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 	if c.recheckRoles {
 		d.refresh(recheckInterval)
 	}
-	addr, err := d.findLeader(ctx, deadline, shard, c.suspects[shard])
+	addr, err := d.findLeader(ctx, deadline, shard, c.suspectLeaders[shard])
 	if errors.Is(err, ErrNoRoles) {
 		c.discovery = nil
 		return c.guessLeader(shard, req), nil
 	}
-	if failed := c.suspects[shard]; err == nil && failed.timedOut && addr != failed.addr {
+	if failed := c.suspectLeaders[shard]; err == nil && failed.timedOut && addr != failed.addr {
 		// Two nodes may claim to lead. If all clients left the old leader at the same instant, none would observe its
 		// stale reads. Every second client therefore stays until its next timeout.
 		c.stayingWithOldLeader = c.mayStayWithOldLeader && !c.stayingWithOldLeader && d.stillLeads(ctx, shard, failed)
@@ -65,7 +65,7 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 	}
 	if err == nil {
 		c.leaders[shard] = addr
-		c.suspects[shard] = suspect{}
+		c.suspectLeaders[shard] = suspectLeader{}
 	}
 	return addr, err
 }
@@ -105,12 +105,12 @@ func (c *Client) updateRouting(shard int, addr string, sent time.Time, req histo
 		c.shared.recordLeader(a.To, true)
 	case a.Result == Never || a.Broken:
 		c.leaders[shard] = ""
-		c.suspects[shard] = newSuspect(addr, sent, a.Result == Maybe)
+		c.suspectLeaders[shard] = newSuspectLeader(addr, sent, a.Result == Maybe)
 		at := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Addr == addr })
 		c.homeIndex = (at + 1) % len(c.endpoints)
 	}
 	if d != nil && a.Broken {
-		d.markUnreachable(c.suspects[shard], a.Err)
+		d.markUnreachable(c.suspectLeaders[shard], a.Err)
 	}
 	if d != nil && (a.Elected || a.Result == Maybe || (a.Result == Moved && !c.followersRedirect)) {
 		d.refresh(queryInterval)

@@ -21,7 +21,7 @@ type store struct {
 	partitionedLeader string          // a partitioned node that also claims to lead; it serves reads but commits no writes
 	reportedLeader    string          // the leader that the followers report
 	down              map[string]bool // nodes that refuse connections
-	silent            map[string]bool // nodes that never reply to the requests that they receive while listed here
+	unresponsive      map[string]bool // nodes that never reply to the requests that they receive while listed here
 	slow              bool            // if set, leader queries take 100 ms and operations never get a reply
 	hungOps           int             // number of operations that a slow or partitioned leader received
 	restarts          map[string]int  // number of restarts of each node; a restart closes the node's connections
@@ -34,7 +34,7 @@ var testEndpoints = []workload.Endpoint{{Node: "n1", Addr: "n1"}, {Node: "n2", A
 
 func newFakeStore(leader string) *store {
 	return &store{
-		leader: leader, reportedLeader: leader, down: map[string]bool{}, silent: map[string]bool{},
+		leader: leader, reportedLeader: leader, down: map[string]bool{}, unresponsive: map[string]bool{},
 		restarts: map[string]int{},
 	}
 }
@@ -48,7 +48,7 @@ func (s *store) withLock(f func()) {
 // contact increments *count and simulates contacting a node. It returns an error if the node cannot be reached.
 func (s *store) contact(ctx context.Context, addr string, count *int) error {
 	var down, silent bool
-	s.withLock(func() { *count++; down, silent = s.down[addr], s.silent[addr] })
+	s.withLock(func() { *count++; down, silent = s.down[addr], s.unresponsive[addr] })
 	switch {
 	case silent:
 		<-ctx.Done()
@@ -107,18 +107,18 @@ func (p execCaller) Call(ctx context.Context, addr string, _ time.Time, req hist
 // A nativeCaller is a caller that also implements [Opener] and [Asker].
 type nativeCaller struct {
 	execCaller
-	connEpoch map[string]int
+	connGeneration map[string]int
 }
 
 func (n nativeCaller) IsOpen(addr string) (open bool) {
-	n.withLock(func() { open = n.connEpoch[addr] == n.restarts[addr]+1 })
+	n.withLock(func() { open = n.connGeneration[addr] == n.restarts[addr]+1 })
 	return open
 }
 
 func (n nativeCaller) Open(ctx context.Context, addr string, _ time.Time) error {
 	err := n.contact(ctx, addr, &n.dials)
 	if err == nil {
-		n.withLock(func() { n.connEpoch[addr] = n.restarts[addr] + 1 })
+		n.withLock(func() { n.connGeneration[addr] = n.restarts[addr] + 1 })
 	}
 	return err
 }
@@ -178,16 +178,16 @@ func doOnAll(clients []workload.Client, kind history.Kind) map[string]int {
 	return got
 }
 
-func forEachLeaderSource(t *testing.T, test func(t *testing.T, how string)) {
-	for _, how := range []string{"client", "supervisor"} {
-		t.Run(how, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, how) }) })
+func forEachLeaderSource(t *testing.T, test func(t *testing.T, leaderSource string)) {
+	for _, leaderSource := range []string{"client", "supervisor"} {
+		t.Run(leaderSource, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, leaderSource) }) })
 	}
 }
 
 func TestNoOperationGoesToAFollowerWhileTheLeaderIsDown(t *testing.T) {
-	forEachLeaderSource(t, func(t *testing.T, how string) {
+	forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
 		s := newFakeStore("n2")
-		clients := s.dial(t, how, "leader", 200)
+		clients := s.dial(t, leaderSource, "leader", 200)
 		s.withLock(func() { s.down["n2"], s.leaderQueries = true, 0; s.restarts["n2"]++ })
 		for _, kind := range []history.Kind{history.Get, history.Put} {
 			if got := doOnAll(clients, kind); got["fail"] != len(clients) {
@@ -215,15 +215,15 @@ func TestNoOperationGoesToAFollowerWhileTheLeaderIsDown(t *testing.T) {
 
 func TestClientsRecoverFromUnresponsiveLeaderAfterOneTimeout(t *testing.T) {
 	for _, next := range []string{"n1", "n3"} { // The leader either restarts or is replaced.
-		forEachLeaderSource(t, func(t *testing.T, how string) {
+		forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
 			s := newFakeStore("n1")
-			clients := s.dial(t, how, "leader", 10)
-			s.withLock(func() { s.silent["n1"] = true })
+			clients := s.dial(t, leaderSource, "leader", 10)
+			s.withLock(func() { s.unresponsive["n1"] = true })
 			if got := doOnAll(clients[:1], history.Put); got["unknown"] != 1 {
 				t.Fatalf("a put to a silent leader: %v", got)
 			}
 			const outage = 400 * time.Millisecond
-			time.AfterFunc(outage, func() { s.withLock(func() { s.leader, s.silent[next] = next, false }) })
+			time.AfterFunc(outage, func() { s.withLock(func() { s.leader, s.unresponsive[next] = next, false }) })
 			began := time.Now()
 			doOnAll(clients[:1], history.Put)
 			got := doOnAll(clients, history.Put) // The idle clients must not try the dead connection.
@@ -240,27 +240,27 @@ func TestClientsKeepSendingToSlowLeader(t *testing.T) {
 		s := newFakeStore("n1")
 		clients := s.dial(t, "client", "leader", 200)
 		s.slow = true
-		const each = 5
+		const opsPerClient = 5
 		var wg sync.WaitGroup
 		for i := range clients {
 			wg.Go(func() {
 				time.Sleep(time.Duration(i) * 5 * time.Millisecond)
-				for range each {
+				for range opsPerClient {
 					doOnAll(clients[i:i+1], history.Put)
 				}
 			})
 		}
 		wg.Wait()
-		if s.hungOps != each*len(clients) {
-			t.Errorf("the leader got %d of %d operations", s.hungOps, each*len(clients))
+		if s.hungOps != opsPerClient*len(clients) {
+			t.Errorf("the leader got %d of %d operations", s.hungOps, opsPerClient*len(clients))
 		}
 	})
 }
 
 func TestSomeClientsReadFromOldLeaderBeforeAllSwitchToNewLeader(t *testing.T) {
-	forEachLeaderSource(t, func(t *testing.T, how string) {
+	forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
 		s := newFakeStore("n1")
-		clients := s.dial(t, how, "leader", 10)
+		clients := s.dial(t, leaderSource, "leader", 10)
 		s.withLock(func() { s.partitionedLeader, s.leader, s.reportedLeader = "n1", "n2", "n2" })
 		doOnAll(clients, history.Put)
 		synctest.Wait()
@@ -276,9 +276,9 @@ func TestSomeClientsReadFromOldLeaderBeforeAllSwitchToNewLeader(t *testing.T) {
 }
 
 func TestIdleClientDetectsLeaderChange(t *testing.T) {
-	forEachLeaderSource(t, func(t *testing.T, how string) {
+	forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
 		s := newFakeStore("n1")
-		clients := s.dial(t, how, "leader", 1)
+		clients := s.dial(t, leaderSource, "leader", 1)
 		s.withLock(func() { s.leader, s.reportedLeader = "n2", "n2"; s.restarts["n1"]++ })
 		time.Sleep(time.Second)
 		if got := doOnAll(clients, history.Get); got["ok n2"] != 1 {
@@ -307,16 +307,16 @@ func TestReadsUseLeaderLearnedFromWriteRedirects(t *testing.T) {
 	})
 }
 
-func TestClientsConnectBeforeTheLoad(t *testing.T) {
+func TestClientsConnectBeforeTheFirstOperation(t *testing.T) {
 	for _, prefer := range []string{"leader", "any", "n3"} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newFakeStore("n2")
 			clients := s.dial(t, "client", prefer, 100)
-			questions := s.leaderQueries
+			queries := s.leaderQueries
 			time.Sleep(time.Second)
 			got := doOnAll(clients, history.Get)
-			if got["ok"] != 100 || s.dials != 100 || s.leaderQueries != questions || questions > len(testEndpoints) {
-				t.Errorf("%s: %v; %d connections; %d, then %d questions", prefer, got, s.dials, questions,
+			if got["ok"] != 100 || s.dials != 100 || s.leaderQueries != queries || queries > len(testEndpoints) {
+				t.Errorf("%s: %v; %d connections; %d, then %d questions", prefer, got, s.dials, queries,
 					s.leaderQueries)
 			}
 		})
@@ -346,7 +346,7 @@ func TestClientsShareReconnectRateLimit(t *testing.T) {
 	})
 }
 
-func TestAnyRoutingReturnsToHomeNodeAfterOutage(t *testing.T) {
+func TestClientReturnsToItsAssignedNodeAfterOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeStore("n1")
 		clients := s.dial(t, "client", "any", 3)

@@ -14,15 +14,15 @@ const redialInterval = 20 * time.Millisecond
 
 // A sharedState holds the state common to all clients of one cluster.
 type sharedState struct {
-	refCount    int        // number of open clients; guarded by the Dialer's mutex
-	discovery   *discovery // nil if there is one node, or no way to ask for the leader
-	nearestOnce sync.Once
-	nearest     int // index of the nearest endpoint, measured once
+	refCount     int              // number of open clients; guarded by the Dialer's mutex
+	discovery    *leaderDiscovery // nil if there is one node, or no way to ask for the leader
+	nearestOnce  sync.Once
+	nearestIndex int // index of the nearest endpoint, measured once
 
-	mu          sync.Mutex
-	down        map[string]outage    // nodes that are unreachable, by address
-	connectedAt map[string]time.Time // time of the latest successful connection, by address
-	idleAskers  map[string][]Asker   // idle callers for leader queries, by address
+	mu                 sync.Mutex
+	downNodes          map[string]outage    // nodes that are unreachable, by address
+	connectedAt        map[string]time.Time // time of the latest successful connection, by address
+	idleLeaderQueriers map[string][]Asker   // idle callers for leader queries, by address
 	// knownLeader is the leader's address according to redirects and acknowledged writes. It is "" before the first
 	// redirect.
 	knownLeader string
@@ -38,7 +38,7 @@ func (s *sharedState) close() {
 	if s.discovery != nil {
 		s.discovery.close()
 	}
-	for _, idle := range s.idleAskers {
+	for _, idle := range s.idleLeaderQueriers {
 		for _, a := range idle {
 			_ = a.Close() // The error does not matter, because an [Asker] sends no writes.
 		}
@@ -49,12 +49,12 @@ func (s *sharedState) close() {
 // that marked the node as down.
 func (s *sharedState) open(ctx context.Context, c Opener, addr string, deadline time.Time) error {
 	s.mu.Lock()
-	if o, down := s.down[addr]; down {
+	if o, down := s.downNodes[addr]; down {
 		if time.Since(o.lastDialAt) < redialInterval {
 			s.mu.Unlock()
 			return o.err
 		}
-		s.down[addr] = outage{o.err, time.Now()}
+		s.downNodes[addr] = outage{o.err, time.Now()}
 	}
 	s.mu.Unlock()
 	began := time.Now()
@@ -62,23 +62,23 @@ func (s *sharedState) open(ctx context.Context, c Opener, addr string, deadline 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
-		delete(s.down, addr)
+		delete(s.downNodes, addr)
 		s.connectedAt[addr] = time.Now()
-	} else if _, down := s.down[addr]; !down && s.connectedAt[addr].Before(began) {
-		s.down[addr] = outage{err, time.Now()}
+	} else if _, down := s.downNodes[addr]; !down && s.connectedAt[addr].Before(began) {
+		s.downNodes[addr] = outage{err, time.Now()}
 	}
 	return err
 }
 
-// queryWithAskers returns a function that queries nodes for the leader through dedicated callers. The callers are
+// newPooledLeaderQuery returns a function that queries nodes for the leader through dedicated callers. The callers are
 // pooled, so that their connections are reused.
-func (s *sharedState) queryWithAskers(newAsker func() (Asker, error)) leaderQueryFunc {
+func (s *sharedState) newPooledLeaderQuery(newAsker func() (Asker, error)) leaderQueryFunc {
 	return func(ctx context.Context, node workload.Endpoint) (leaders []string, err error) {
 		var a Asker
 		s.mu.Lock()
-		if idle := s.idleAskers[node.Addr]; len(idle) > 0 {
+		if idle := s.idleLeaderQueriers[node.Addr]; len(idle) > 0 {
 			a = idle[len(idle)-1]
-			s.idleAskers[node.Addr] = idle[:len(idle)-1]
+			s.idleLeaderQueriers[node.Addr] = idle[:len(idle)-1]
 		}
 		s.mu.Unlock()
 		if a == nil {
@@ -90,13 +90,13 @@ func (s *sharedState) queryWithAskers(newAsker func() (Asker, error)) leaderQuer
 		leaders, err = a.Leaders(ctx, node.Addr, deadline)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.idleAskers[node.Addr] = append(s.idleAskers[node.Addr], a)
+		s.idleLeaderQueriers[node.Addr] = append(s.idleLeaderQueriers[node.Addr], a)
 		return leaders, err
 	}
 }
 
-// queryViaSupervisor returns a function that queries nodes for the leader through [workload.Cluster.LeaderOf].
-func queryViaSupervisor(to workload.Cluster) leaderQueryFunc {
+// newSupervisorLeaderQuery returns a function that queries nodes for the leader through [workload.Cluster.LeaderOf].
+func newSupervisorLeaderQuery(to workload.Cluster) leaderQueryFunc {
 	return func(ctx context.Context, node workload.Endpoint) ([]string, error) {
 		name, err := to.LeaderOf(ctx, node.Node)
 		for _, e := range to.Endpoints {

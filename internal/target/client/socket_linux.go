@@ -21,10 +21,10 @@ type fastSocket struct {
 	send, recv func(fd uintptr) bool // callbacks for raw, created once to avoid allocations
 
 	// The following fields hold the buffer and the result of the current system call.
-	buf       []byte
-	n         int
-	errno     syscall.Errno
-	attempted bool
+	buf              []byte
+	n                int
+	errno            syscall.Errno
+	syscallAttempted bool
 }
 
 func newSocket(conn net.Conn) socket {
@@ -38,7 +38,7 @@ func newSocket(conn net.Conn) socket {
 	}
 	s := &fastSocket{Conn: conn, raw: raw}
 	s.send = func(fd uintptr) bool {
-		if s.attempted {
+		if s.syscallAttempted {
 			return true
 		}
 		s.rawSyscall(unix.SYS_SENDTO, fd, unix.MSG_NOSIGNAL)
@@ -57,7 +57,7 @@ func (s *fastSocket) rawSyscall(trap, fd, flags uintptr) {
 		n, _, s.errno = unix.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(s.buf))),
 			uintptr(len(s.buf)), flags, 0, 0)
 		s.n = max(int(n), 0)
-		s.attempted = true
+		s.syscallAttempted = true
 	}
 }
 
@@ -67,7 +67,7 @@ func (s *fastSocket) sendRequest(request []byte) (int, error) {
 	s.buf = request
 	s.n = 0
 	s.errno = 0
-	s.attempted = false
+	s.syscallAttempted = false
 	_ = s.raw.Read(s.send) // The error is ignored, because the Write below or the next Read returns the same error.
 	switch {
 	case s.n == len(request):

@@ -12,7 +12,7 @@ import (
 
 // isStale reports whether the peer has closed an idle connection or has sent unsolicited bytes on it. It does not
 // block.
-func stale(conn net.Conn) bool {
+func isStale(conn net.Conn) bool {
 	sc, ok := access.Socket(conn).(syscall.Conn)
 	if !ok {
 		return false

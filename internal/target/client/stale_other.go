@@ -4,8 +4,8 @@ package client
 
 import "net"
 
-// stale always returns false, because this system cannot check a connection. The next operation detects a closed one.
-func stale(net.Conn) bool { return false }
+// isStale always returns false, because this system cannot check a connection. The next operation detects a closed one.
+func isStale(net.Conn) bool { return false }
 
 // Retransmitting always returns true, which is the safe assumption on a system that cannot query the TCP state.
 func Retransmitting(net.Conn) bool { return true }
