@@ -16,10 +16,10 @@ func TestConnectionSurvivesTimeoutBetweenMessages(t *testing.T) {
 		after        func(net.Conn)
 		open         bool
 	}{
-		{"no answer", "", func(net.Conn) {}, true},
-		{"a late answer", "", func(c net.Conn) { _, _ = io.WriteString(c, "late\n") }, true},
-		{"half an answer", "la", func(net.Conn) {}, false},
-		{"the server closes it", "", func(c net.Conn) { _ = c.(*net.TCPConn).CloseWrite() }, false},
+		{"server never replies", "", func(net.Conn) {}, true},
+		{"server replies after the timeout", "", func(c net.Conn) { _, _ = io.WriteString(c, "late\n") }, true},
+		{"timeout in the middle of a reply", "la", func(net.Conn) {}, false},
+		{"server closes the connection", "", func(c net.Conn) { _ = c.(*net.TCPConn).CloseWrite() }, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			ln, err := net.Listen("tcp", "127.0.0.1:0")
