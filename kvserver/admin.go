@@ -98,6 +98,7 @@ func (s *server) adminMux(ctx context.Context) *http.ServeMux {
 	return mux
 }
 
+// okReply is the response to an admin request that succeeded and has nothing else to return.
 var okReply = struct {
 	OK bool `json:"ok"`
 }{true}
@@ -123,6 +124,7 @@ func adminHandler(serverCtx context.Context, do adminAction) http.Handler {
 	})
 }
 
+// adminRequestTimeout returns the request's timeout parameter, capped at 5 minutes, or 10 seconds if there is none.
 func adminTimeout(r *http.Request) time.Duration {
 	if d, err := time.ParseDuration(r.URL.Query().Get("timeout")); err == nil && d > 0 {
 		return min(d, 5*time.Minute)
@@ -130,6 +132,7 @@ func adminTimeout(r *http.Request) time.Duration {
 	return 10 * time.Second
 }
 
+// writeAdminReply sends out as JSON. If err is not nil, it sends the error instead, with the matching HTTP status.
 func adminReply(w http.ResponseWriter, out any, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	switch {
@@ -170,7 +173,7 @@ func (s *server) parseShardRequest(in json.RawMessage) (*group, shardRequest, er
 	return s.groups[req.Shard], req, nil
 }
 
-// kick handles POST /kick: this node starts an election in the requested shard.
+// handleKick handles POST /kick, which makes this node start an election in the requested shard.
 func (s *server) kick(_ context.Context, in json.RawMessage) (any, error) {
 	g, _, err := s.parseShardRequest(in)
 	if err != nil {

@@ -13,11 +13,12 @@ import (
 	"time"
 )
 
-// askProtocol names the protocol to which GET /ask upgrades: each request is one byte and each response is gob, over a
-// persistent connection. A response in HTTP and JSON takes ten times the CPU time.
+// askProtocol names the polling protocol to which GET /ask upgrades a connection. Each request is one byte, each
+// response is encoded with gob, and the connection stays open. A response in HTTP and JSON takes ten times the CPU
+// time.
 const askProtocol = "kvserver-ask"
 
-// The request bytes of askProtocol.
+// These are the one-byte requests of the polling protocol (see askProtocol).
 const (
 	requestStatus  = 's' // requests a Status
 	requestMetrics = 'm' // requests Metrics
@@ -37,7 +38,8 @@ func (s *server) serveAsk(serverCtx context.Context) http.HandlerFunc {
 		}
 		defer conn.Close()
 		defer context.AfterFunc(serverCtx, func() { conn.Close() })()
-		_ = conn.SetDeadline(time.Time{}) // no deadline is needed: a caller that exits closes the connection
+		// the connection needs no deadline, because it is closed when the caller exits
+		_ = conn.SetDeadline(time.Time{})
 		fmt.Fprintf(rw, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", askProtocol)
 		out := gob.NewEncoder(rw)
 		for err := rw.Flush(); err == nil; err = rw.Flush() {
@@ -58,8 +60,8 @@ func (s *server) serveAsk(serverCtx context.Context) http.HandlerFunc {
 	}
 }
 
-// An Asker polls a node's admin socket with little CPU cost on either side. It connects on demand, disconnects when
-// idle, and sends one request at a time.
+// An Asker is a client that polls a node's status and metrics over its admin socket, with little CPU cost on either
+// side. It connects on demand, disconnects when idle, and sends one request at a time.
 type Asker struct {
 	socket    string
 	mu        sync.Mutex
@@ -68,6 +70,7 @@ type Asker struct {
 	idleTimer *time.Timer // closes the connection after askIdleTimeout without a request
 }
 
+// askIdleTimeout is how long an Asker keeps an unused connection open.
 const askIdleTimeout = 30 * time.Second
 
 // NewAsker returns an Asker for the node with this admin socket.

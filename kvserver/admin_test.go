@@ -55,7 +55,7 @@ func TestAdminEndpoints(t *testing.T) {
 	t.Run("an asker hears the same", func(t *testing.T) {
 		a := NewAsker(k.conf[lead].Admin)
 		defer a.Close()
-		for range 3 { // all three rounds share one connection
+		for range 3 { // all three iterations use the same connection
 			var want Status
 			k.admin(lead, "GET", "/status", "", &want)
 			got, err := a.Status(t.Context())
@@ -194,7 +194,7 @@ func TestCodecAndGCSettingsChangeAtRuntime(t *testing.T) {
 	post("/codec", `{"codec":"yaml"}`, 400)
 	post("/codec", `{}`, 400)
 
-	// GC settings made during a GC storm remain after the storm ends.
+	// GC settings that are changed during a gcstorm fault must remain after the fault ends.
 	post("/fault/gcstorm", `{"heap_bytes":1048576,"gogc":10}`, 200)
 	post("/collector", `{"gogc":321,"memory_bytes":1073741824}`, 200)
 	for _, when := range []string{"during a storm", "after it"} {

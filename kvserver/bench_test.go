@@ -13,10 +13,10 @@ import (
 	"brownout/kvserver/kvload"
 )
 
-// The benchmarks run three nodes as processes on the loopback with the wal and
-// its fsyncs, and 256-byte values under 10 000 keys, all against the leader.
-// "shared" puts the clients on at most 16 connections, as multiplexing client
-// libraries do; "own" gives each its own, as redis-benchmark does.
+// These constants size the benchmarks. The benchmarks run three node processes on the loopback interface, with the WAL
+// and its fsyncs, and send the leader 256-byte values under 10 000 keys. In the "shared" cases the clients share at
+// most 16 connections, as with multiplexing client libraries. In the "own" cases each client has its own connection, as
+// with redis-benchmark.
 const (
 	benchKeys       = 10_000
 	benchValueBytes = 256

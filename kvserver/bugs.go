@@ -14,14 +14,15 @@ import (
 	"brownout/kvserver/internal/logstore"
 )
 
-// Planted bugs, which show whether a testbed can find them. Config.Bug selects one and requires Config.AllowBugs.
+// These are the names of bugs that can be enabled on purpose ("planted"), to show whether a testbed can find them.
+// Config.Bug selects a bug, and requires Config.AllowBugs.
 const (
 	bugFollowerRead = "stale-follower-read" // a follower serves reads from its own state
-	// With reads: lease, a lease never times out; it ends only when the node learns of another leader.
+	// In read mode "lease", the leader's lease never times out. It ends only when the node learns of another leader.
 	bugUnguardedLease   = "unguarded-lease"
 	bugDirtyRead        = "dirty-read"           // a deposed leader serves reads that include its uncommitted writes
 	bugEarlyAck         = "ack-before-quorum"    // a write is acknowledged when it is proposed
-	bugAckBeforeFsync   = "ack-before-fsync"     // with log: wal, entries are synced only periodically
+	bugAckBeforeFsync   = "ack-before-fsync"     // the WAL is synced only periodically, not on every append
 	bugDoubleApply      = "double-apply"         // an entry that is slow to commit is proposed again
 	bugLostAppend       = "append-lost"          // an APPEND during a snapshot is acknowledged but not applied
 	bugBlindCAS         = "cas-ignores-expected" // CAS swaps without comparing the current value
@@ -30,7 +31,7 @@ const (
 	bugShortSnapshot    = "short-snapshot"       // a snapshot lacks the last writes
 	// The directory entries of a snapshot's files are not synced, as hashicorp/raft#744 reports for the library.
 	bugSnapshotNames     = "snapshot-names"
-	bugHangAfterElection = "hang-after-election" // the log of any leader but the first hangs
+	bugHangAfterElection = "hang-after-election" // log appends hang on every leader but the cluster's first
 	bugVoteNotStored     = "vote-not-stored"     // a node loses its term and its vote when it restarts
 	bugSnapshotOffByOne  = "snapshot-off-by-one" // a snapshot lacks the last entry that it claims to hold
 	bugStaleTerm         = "stale-term-accepted" // a follower accepts entries from a leader of an earlier term
@@ -62,8 +63,8 @@ func (c Config) checkBug() error {
 // doubleApplyDelay is how long an entry may take before bugDoubleApply proposes it again.
 const doubleApplyDelay = 100 * time.Millisecond
 
-// injectProposalBugs triggers the planted bugs that affect an entry in flight. The caller calls end when the entry's
-// outcome is known.
+// injectProposalBugs triggers the planted bugs that affect a log entry between its proposal and its commit. The caller
+// calls end when the entry's outcome is known.
 func (p *proposer) injectProposalBugs(batch []pendingOp, ops []op, entry []byte) (end func()) {
 	switch p.limits.Bug {
 	case bugEarlyAck:
@@ -95,8 +96,8 @@ func (f *readConfirmer) servesReadsAsNonLeader() bool {
 	return false
 }
 
-// A dirtyState holds the SETs submitted to a leader, committed or not, for bugDirtyRead.
-type dirtyState struct{ values sync.Map } // key → value
+// uncommittedSets holds the values of the SET commands submitted to a leader, committed or not, for bugDirtyRead.
+type dirtyState struct{ values sync.Map } // values maps each key to its latest value
 
 func (d *dirtyState) recordSets(ops []op) {
 	for i := range ops {
@@ -145,8 +146,8 @@ type previousValue struct {
 }
 
 const (
-	resurrectAfter      = 200 // number of commands after which bugDeleteResurrects restores a deleted key
-	shortSnapshotWrites = 16  // number of writes that bugShortSnapshot leaves out of a snapshot
+	resurrectAfter      = 200 // how many commands later bugDeleteResurrects restores a key
+	shortSnapshotWrites = 16  // how many writes bugSnapshotMissesWrites leaves out
 )
 
 func newFSMBugs(c Config) fsmBugs {
@@ -198,8 +199,9 @@ func (b *fsmBugs) beginEntry() {
 	}
 }
 
-// resurrect implements bugDeleteResurrects. It records o if o is a DEL or the SET of a tombstone, and reverts the
-// deletes that are more than resurrectAfter commands old.
+// resurrectDeletedKeys implements bugDeleteResurrects. It records o if o deletes a key, either with DEL or with a SET
+// of a tombstone (a value that starts with "x"). It then restores the keys that were deleted more than
+// resurrectAfterCommands commands ago.
 func (f *fsm) resurrect(o *op) {
 	b := &f.bugs
 	tombstone := func(v string) bool { return strings.HasPrefix(v, "x") }

@@ -29,7 +29,7 @@ import (
 type redisLibrary struct {
 	name       string
 	argv       []string // the program's command line, without the library, mode and addresses
-	noFailover bool     // the library cannot recover from the loss of a cluster node, with any server
+	noFailover bool     // the library cannot survive the loss of a node, even with Redis itself
 }
 
 // redisLibraries returns the libraries installed on this host. For each missing library it adds a subtest that is
@@ -102,11 +102,11 @@ func TestExternalRedisLibraries(t *testing.T) {
 			for _, p := range k.conf[0].Peers {
 				addrs = append(addrs, p.Client)
 			}
-			slices.Reverse(addrs) // clients contact the first address first, so make that a follower
+			slices.Reverse(addrs) // clients contact the first address first, so put a follower there
 			var used, users sync.WaitGroup
 			leaderElected := make(chan struct{})
 			for _, l := range libraries {
-				if shards == 1 { // one node leads all keys, so a single-server client works
+				if shards == 1 { // one node is the leader for all keys, so a single-server client works
 					used.Go(func() { runLibraryOnce(t, l, "single", k.conf[lead].Client) })
 				}
 				if l.noFailover || shards > 1 {
@@ -199,7 +199,7 @@ func runRedisTools(t *testing.T, addr string, leaders int) {
 	t.Helper()
 	host, port, _ := strings.Cut(addr, ":")
 	benchmark := []string{"redis-benchmark", "-h", host, "-p", port, "-t", "set,get", "-n", "200", "-q"}
-	if leaders > 1 { // redis-benchmark --cluster refuses a cluster with one master, with any server
+	if leaders > 1 { // redis-benchmark --cluster refuses any cluster that has only one master
 		benchmark = append(benchmark, "--cluster")
 	}
 	for _, tt := range []struct {

@@ -20,8 +20,8 @@ type wallClock struct{ skew atomic.Pointer[clockSkew] }
 // A clockSkew is the offset and drift of a wallClock from the host's clock.
 type clockSkew struct {
 	since     time.Time     // when the drift began
-	offset    time.Duration // total offset at the time since
-	requested time.Duration // the part of offset that was requested; the rest is earlier drift
+	offset    time.Duration // the total offset at the moment when the drift began
+	requested time.Duration // the part of offset that a ClockRequest set; the rest is earlier drift
 	rate      float64       // drift rate; 0.1 runs 10 % fast
 }
 
@@ -42,7 +42,7 @@ func (s *clockSkew) offsetAt(t time.Time) time.Duration {
 
 func (c *wallClock) now() time.Time { return c.at(time.Now()) }
 
-// The largest offset and drift rate that a ClockRequest may set.
+// These are the largest offset and drift rate that a ClockRequest may set.
 const (
 	maxOffset = 100 * 365 * 24 * time.Hour
 	maxDrift  = 10.0
@@ -85,7 +85,7 @@ func (c *wallClock) serveFault(_ context.Context, in json.RawMessage) (any, erro
 // Clocks holds the clock readings of a node's process.
 type Clocks struct {
 	WallNS      int64 `json:"wall_ns"`
-	MonotonicNS int64 `json:"monotonic_ns"` // CLOCK_MONOTONIC; 0 where there is none
+	MonotonicNS int64 `json:"monotonic_ns"` // CLOCK_MONOTONIC; 0 on platforms other than Linux
 	BoottimeNS  int64 `json:"boottime_ns"`  // CLOCK_BOOTTIME
 }
 

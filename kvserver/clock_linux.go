@@ -18,6 +18,6 @@ func kernelClocks() (monotonic, boottime int64) {
 // cpuTime returns the CPU time that the process has used.
 func cpuTime() time.Duration {
 	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t) // 0 on failure
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t) // t stays zero if the call fails
 	return time.Duration(t.Nano())
 }

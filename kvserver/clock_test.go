@@ -42,7 +42,7 @@ func TestWallClockSkew(t *testing.T) {
 		t.Errorf("what it had gained at another rate became %v, want a little more than 5s", got)
 	}
 	was := c.at(at.Add(time.Hour)).Sub(at)
-	for range 3 { // a ramped fault sets the rate repeatedly
+	for range 3 { // a fault whose intensity ramps up sets the drift rate repeatedly
 		if err := post(`{"rate":-0.5}`); err != nil {
 			t.Fatal(err)
 		}

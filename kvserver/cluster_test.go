@@ -24,7 +24,7 @@ import (
 // testTimeout is how long a test waits for something that should happen soon.
 const testTimeout = 20 * time.Second
 
-// clusterCounter numbers the test clusters, so that each has its own addresses: 127.x.y.n.
+// clusterCounter numbers the test clusters, so that each cluster gets its own loopback addresses (127.x.y.n).
 var clusterCounter atomic.Uint32
 
 // A testCluster runs nodes, inside the test process or as processes of their own.
@@ -34,7 +34,7 @@ type testCluster struct {
 	nodes     []*testNode
 	procs     []*exec.Cmd                       // used instead of nodes if the nodes run as processes
 	wrapStore func(raft.LogStore) raft.LogStore // if not nil, wraps each node's log store
-	disks     []testDisk                        // one for each node; if not nil, used instead of wrapStore
+	disks     []testDisk                        // one disk per node; if not nil, it replaces wrapStore
 }
 
 type testNode struct {
@@ -43,7 +43,7 @@ type testNode struct {
 	done chan error
 }
 
-// startCluster starts n nodes and waits for a leader whose reads are ready.
+// startCluster starts n nodes in this process and waits for a leader that can serve reads.
 func startCluster(
 	tb testing.TB, n int, tune func(*Config), wrapTransport func(id string, l peerLink) peerLink,
 ) *testCluster {
@@ -144,7 +144,8 @@ func (k *testCluster) stop(i int) {
 	k.nodes[i] = nil
 }
 
-// leader waits for a node that leads and can serve reads.
+// waitForLeader waits until a node that is not listed in except is the leader and can serve reads. It returns that
+// node's index.
 func (k *testCluster) leader(except ...int) int {
 	k.tb.Helper()
 	skip := map[int]bool{}
@@ -195,6 +196,8 @@ func (k *testCluster) request(ctx context.Context, i int, method, path, body str
 	return cl.Do(req)
 }
 
+// eventually polls holds until it returns true, and fails the test after testTimeout. what describes the awaited
+// condition.
 func eventually(tb testing.TB, what string, holds func() bool) {
 	tb.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
@@ -233,8 +236,8 @@ func appendCommand(b []byte, words ...string) []byte {
 	return b
 }
 
-// do sends one command and returns its reply as redis-cli would print it, in short:
-// OK, (nil), (integer) 3, "text", [a b], (error) ...
+// do sends one command and returns its reply in a short form of redis-cli's output, such as OK, (nil), (integer) 3,
+// "text", [a b] or (error) ERR.
 func (c *testClient) do(words ...string) string {
 	c.tb.Helper()
 	return c.pipeline(words)[0]

@@ -39,9 +39,9 @@ var codecs = [...]codec{
 
 const codecBinary = "binary"
 
-// Limits on the padding and the unused fields added to each command.
+// These constants limit the padding and the unused fields that are added to each command.
 const (
-	maxBloat  = 1 << 20 // bytes of padding
+	maxBloat  = 1 << 20
 	maxFields = 1000
 )
 
@@ -84,8 +84,7 @@ func decodeEntry(b []byte, ops []op) ([]op, error) {
 	return ops, nil
 }
 
-// commandExtras is meaningless data added to every command, to imitate verbose interfaces. Decoders read and discard
-// it.
+// commandExtras is filler data that is added to every command, to imitate a verbose API. Decoders read and discard it.
 type commandExtras struct {
 	fields  []field
 	padding string
@@ -150,6 +149,7 @@ func profileLabels(stage, codec string) context.Context {
 	return pprof.WithLabels(context.Background(), pprof.Labels("stage", stage, "codec", codec))
 }
 
+// decodeLabels holds the pprof labels for decoding, indexed by codec id.
 var decodeLabels = func() (all [len(codecs) + 1]context.Context) {
 	for i := range codecs {
 		all[codecs[i].id] = profileLabels("decode", codecs[i].name)
@@ -157,10 +157,10 @@ var decodeLabels = func() (all [len(codecs) + 1]context.Context) {
 	return all
 }()
 
-// A codecState holds the encoder that all groups of a node use, and their total cost of encoding and decoding.
+// A codecState holds the encoder that all Raft groups of a node use, and their total cost of encoding and decoding.
 type codecState struct {
-	configured atomic.Pointer[entryEncoder] // from the configuration or POST /codec
-	active     atomic.Pointer[entryEncoder] // the encoder in use: configured with fault applied
+	configured atomic.Pointer[entryEncoder] // the encoder that the configuration or POST /codec selected
+	active     atomic.Pointer[entryEncoder] // the encoder in use: the configured one, changed by any fault
 
 	mu    sync.Mutex   // serializes changes of the encoders and guards fault
 	fault CodecRequest // the active codec fault; zero if there is none
@@ -204,7 +204,7 @@ func (s *codecState) decode(entry []byte, ops []op) ([]op, error) {
 	return ops, err
 }
 
-// A codingMeter accumulates the cost of encoding or of decoding. Each entry is one latency sample.
+// codecStats accumulates the cost of encoding or of decoding log entries. Each entry is one latency sample.
 type codingMeter struct {
 	latency         histogram
 	commands, bytes atomic.Uint64

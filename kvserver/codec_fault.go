@@ -7,9 +7,10 @@ import (
 	"fmt"
 )
 
-// CodecRequest changes a node's encoding from the next entry on; the zero value restores the configured one.
+// CodecRequest is the body of POST /fault/codec. It changes how a node encodes log entries, starting with the next
+// entry. The zero value restores the configured encoding.
 type CodecRequest struct {
-	Codec      string `json:"codec,omitempty"`       // codec name; empty for the configured one
+	Codec      string `json:"codec,omitempty"`       // codec name; empty keeps the configured codec
 	BloatBytes int    `json:"bloat_bytes,omitempty"` // extra padding per command
 	Fields     int    `json:"fields,omitempty"`      // extra unused fields per command
 }

@@ -15,8 +15,8 @@ import (
 	msgcodec "github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// An entryForm is the struct that the reflection-based codecs encode an entry from. Text formats encode bytes as
-// base64.
+// An entryForm is a log entry as a plain struct, for the codecs that use reflection (JSON, gob, msgpack and Avro). Text
+// formats encode bytes as base64.
 type entryForm struct {
 	Commands []commandForm `json:"commands" codec:"commands" avro:"commands"`
 }
@@ -25,12 +25,12 @@ type entryForm struct {
 type commandForm struct {
 	Command string     `json:"command" codec:"command" avro:"command"`
 	Args    [][]byte   `json:"args" codec:"args" avro:"args"`
-	Once    []onceForm `json:"once,omitempty" codec:"once" avro:"once"` // at most one element
+	Once    []onceForm `json:"once,omitempty" codec:"once" avro:"once"` // empty, or one element for a ONCE command
 	Fields  []field    `json:"fields,omitempty" codec:"fields" avro:"fields"`
 	Padding string     `json:"padding,omitempty" codec:"padding" avro:"padding"`
 }
 
-// An onceForm is the session and sequence number of a command sent with ONCE.
+// An onceForm holds the session id and the sequence number of a command sent with ONCE, which deduplicates retries.
 type onceForm struct {
 	Session []byte `json:"session" codec:"session" avro:"session"`
 	Seq     int64  `json:"seq" codec:"seq" avro:"seq"` // a uint64 converted to int64
@@ -145,7 +145,8 @@ func decodeMsgpack(b []byte, ops []op) ([]op, error) {
 	return f.appendOps(ops)
 }
 
-// avroSchema is not stored in entries, but entries on disk depend on it: a new schema needs a new codec.
+// avroSchema is the Avro schema of a log entry. Entries do not include it, so the entries on disk depend on it, and a
+// changed schema needs a new codec id.
 var avroSchema = avro.MustParse(`{"type": "record", "name": "entry", "fields": [{"name": "commands", "type": {"type": "array", "items":
 	{"type": "record", "name": "command", "fields": [
 		{"name": "command", "type": "string"},
@@ -156,9 +157,9 @@ var avroSchema = avro.MustParse(`{"type": "record", "name": "entry", "fields": [
 			{"name": "name", "type": "string"}, {"name": "value", "type": "string"}]}}},
 		{"name": "padding", "type": "string"}]}}}]}`)
 
-// avroAPIs limit the lengths that an entry may claim according to the entry's size: no array or byte string has more
-// items than the entry has bytes. The library caches compiled decoders for each configuration of limits, so there are
-// only a few size classes.
+// avroAPIs holds one Avro configuration for each size class of entries. Each configuration limits the lengths that an
+// entry may claim, since no array or byte string has more items than the entry has bytes. The library caches compiled
+// decoders for each configuration, so there are only a few size classes.
 var avroAPIs = func() (all []avroAPI) {
 	for n := 1 << 10; n <= 1<<26; n <<= 4 {
 		all = append(all, avroAPI{n, avro.Config{MaxByteSliceSize: n, MaxSliceAllocSize: n}.Freeze()})

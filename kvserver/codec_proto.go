@@ -11,7 +11,7 @@ import (
 func encodeProto(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	e := entrypb.Entry{Commands: make([]*entrypb.Command, len(ops))}
 	all := make([]entrypb.Command, len(ops))
-	fields := make([]*entrypb.Field, len(x.fields)) // shared by all commands, which only read it
+	fields := make([]*entrypb.Field, len(x.fields)) // all commands share this slice, and none modifies it
 	for i, f := range x.fields {
 		fields[i] = &entrypb.Field{Name: f.Name, Value: f.Value}
 	}

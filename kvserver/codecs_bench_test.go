@@ -9,7 +9,7 @@ import (
 	"brownout/kvserver/kvload"
 )
 
-// The number and length of the time slices in which a codec is measured.
+// These constants set the number and length of the time slices in which each codec is measured.
 const (
 	codecSlices      = 4 // time slices per codec
 	codecWarmup      = 100 * time.Millisecond
@@ -63,7 +63,7 @@ func comparePuts(b *testing.B, bloat, fields int) {
 		var m Metrics
 		clusters[i].admin(clusters[i].leaderProcess(), "GET", "/metrics", "", &m)
 		b.Run(codecs[i].name, func(b *testing.B) {
-			for b.Loop() { // empty: the measurement was done above, and this sub-benchmark only reports it
+			for b.Loop() { // the loop is empty, because this sub-benchmark only reports the measurement from above
 			}
 			b.ReportMetric(float64(s.ops)/s.took.Seconds(), "ops/s")
 			b.ReportMetric(s.p50, "p50-ms")

@@ -22,7 +22,8 @@ import (
 
 var updateGolden = flag.Bool("update", false, "write testdata anew")
 
-// sameOps compares commands. A nil argument equals an empty one, but a nil session differs from an empty one.
+// opCmpOptions makes cmp.Diff compare commands. A nil argument equals an empty one, but a nil session differs from an
+// empty one.
 var sameOps = cmp.Options{cmpopts.EquateEmpty(), cmp.Comparer(func(a, b op) bool {
 	return a.kind == b.kind && slices.EqualFunc(a.args, b.args, bytes.Equal) && a.seq == b.seq &&
 		(a.session == nil) == (b.session == nil) && bytes.Equal(a.session, b.session)
@@ -257,7 +258,7 @@ func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 			}
 			write()
 			k.admin(i, "GET", "/metrics", "", &m)
-			return m.Codec.Encode.Commands >= 20 // fewer if the node lost its leadership during the writes
+			return m.Codec.Encode.Commands >= 20 // the count is lower if the node lost its leadership during the writes
 		})
 		if m.Codec.Name != k.conf[i].Codec || m.Codec.Encode.Commands < 20 ||
 			m.Codec.Decode.Commands < m.Codec.Encode.Commands || m.Codec.Decode.Bytes == 0 {
@@ -434,7 +435,7 @@ func TestCodecFaultChangesEntriesInEveryLog(t *testing.T) {
 	}
 }
 
-// TestLogTailSeesEveryEntryOnce follows a log over many segments and snapshots.
+// TestLogTailReturnsEveryLogEntryExactlyOnce follows a log that grows over several WAL segments.
 func TestLogTailSeesEveryEntryOnce(t *testing.T) {
 	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) { c.SegmentBytes = 1 << 20 }, nil)

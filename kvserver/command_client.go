@@ -10,16 +10,16 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// An identity holds the name, library and protocol version that a client has declared. [frontEnd.mu] guards it.
+// A clientIdentity holds the name, library and protocol version that a client has declared. [frontEnd.mu] guards it.
 type identity struct {
 	name, lib, version string
 	resp3              bool
 }
 
-// replyNoSuchUser is the error text that Redis uses (acl.c).
+// replyNoSuchUser is the error that Redis returns for an unknown user (see acl.c in its source).
 const replyNoSuchUser = "WRONGPASS invalid username-password pair or user is disabled."
 
-// replyBadClientName is the error text that Redis uses (networking.c).
+// replyBadClientName is the error that Redis returns for an invalid client name (see networking.c in its source).
 const replyBadClientName = "ERR Client names cannot contain spaces, newlines or special characters."
 
 // authCommand answers AUTH like a Redis whose default user has no password: it accepts any password for that user.
@@ -116,7 +116,7 @@ func isValidClientName(name []byte) bool {
 	return len(name) <= maxSessionIDBytes && !slices.ContainsFunc(name, func(c byte) bool { return c < '!' || c > '~' })
 }
 
-// clientCommand answers CLIENT. Client libraries continue without the subcommands that it refuses.
+// clientCommand answers CLIENT. Client libraries keep working when they get an error for an unsupported subcommand.
 func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 	sub := args[1]
 	rest := args[2:]
@@ -178,6 +178,7 @@ func clientTracking(w *resp.Writer, options [][]byte) {
 	}
 }
 
+// clientSetInfo answers CLIENT SETINFO, which sets the name or the version of the client's library.
 func (f *frontEnd) setInfo(w *resp.Writer, cl *client, what, value []byte) {
 	switch {
 	case !equalsAnyFold(what, "lib-name", "lib-ver"):

@@ -47,7 +47,7 @@ func (p Peer) clientHostPort() (host string, port int) {
 	if err != nil {
 		return p.Client, 0
 	}
-	port, _ = strconv.Atoi(text) // 0 for a named port, which Redis clients cannot use
+	port, _ = strconv.Atoi(text) // a port given by name becomes 0; Redis clients cannot use it anyway
 	return host, port
 }
 

@@ -27,7 +27,8 @@ func infoCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	w.Text(all)
 }
 
-// commandCommand answers COMMAND. Libraries use it to find a command's keys, and redis-cli uses it for hints.
+// commandCommand answers the Redis command COMMAND. Client libraries use it to find a command's keys, and redis-cli
+// uses it for hints.
 func commandCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	names := slices.DeleteFunc(sortedKeys(f.table), func(name string) bool { return f.table[name].txnControl })
 	if len(args) == 1 {

@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// unsupportedByHint maps each hint to the space-separated names of the unsupported Redis commands that get it.
+// unsupportedByHint lists the Redis commands that kvserver does not support. Each key is a hint for the error reply,
+// and its value holds the space-separated names of the commands that get this hint.
 var unsupportedByHint = map[string]string{
 	"values do not expire":                  "expire pexpire expireat pexpireat expiretime pexpiretime persist setex psetex getex",
 	"GET the value, then CAS":               "incr incrby incrbyfloat decr decrby getset setrange",

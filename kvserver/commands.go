@@ -16,7 +16,7 @@ func newCommandTable() commandTable {
 	return t
 }
 
-// The command groups that COMMAND DOCS reports.
+// These are the command categories that COMMAND DOCS reports as "group".
 const (
 	groupString     = "string"
 	groupSession    = "session"

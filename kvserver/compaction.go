@@ -14,7 +14,7 @@ func (g *group) limitLogSize(ctx context.Context) error {
 		case <-g.store.logs.Grown:
 		}
 		if err := g.compactIfTooLarge(ctx); err != nil && ctx.Err() == nil {
-			g.log.Warn("compact log", "error", err) // tried again when the log next grows
+			g.log.Warn("compact log", "error", err) // compaction is tried again when the log next grows
 		}
 	}
 }

@@ -64,7 +64,7 @@ type Config struct {
 
 	SnapshotBytes int `json:"snapshot_bytes,omitempty"` // log size in bytes that also triggers a snapshot, and that is kept after it; the state's size if that is larger; default 64 MiB divided among the shards
 
-	// Limits per shard:
+	// The following limits apply to each shard separately.
 	MaxBatch      int `json:"max_batch,omitempty"`       // largest number of commands in one log entry; default 4096
 	MaxBatchBytes int `json:"max_batch_bytes,omitempty"` // largest size of a log entry in bytes, unless a single command is larger; default 256 KiB
 	MaxQueue      int `json:"max_queue,omitempty"`       // largest number of waiting writes; further ones are refused; default 65536
@@ -280,7 +280,7 @@ func (c Config) checkPeers() (errs []error) {
 }
 
 func (c Config) checkNumbers() (errs []error) {
-	const minTimeout = Duration(5 * time.Millisecond) // the Raft library's own limit
+	const minTimeout = Duration(5 * time.Millisecond) // the Raft library rejects shorter timeouts
 	for _, d := range []struct {
 		name string
 		v    Duration

@@ -109,7 +109,7 @@ func TestLockSettingsAreValidated(t *testing.T) {
 	for _, tt := range []struct {
 		lock   string
 		shards int
-		want   string // part of the error; "" for none
+		want   string // a substring of the expected error; "" if no error is expected
 	}{
 		{"", 0, ""},
 		{"global", 0, ""},
@@ -143,7 +143,7 @@ func TestCodecSettingsAreValidated(t *testing.T) {
 	for _, tt := range []struct {
 		codec         string
 		bloat, fields int
-		want          string // part of the error; "" for none
+		want          string // a substring of the expected error; "" if no error is expected
 	}{
 		{"", 0, 0, ""},
 		{"avro", maxBloat, maxFields, ""},

@@ -13,7 +13,7 @@ import (
 // shards-N/i below the data directory. A single shard uses the data directory itself.
 const shardsDirPrefix = "shards-"
 
-// groupDir returns the directory of a shard.
+// groupDir returns the directory in which a shard's Raft group stores its data.
 func (c Config) groupDir(shard int) string {
 	if c.Shards == 1 || c.Dir == "" {
 		return c.Dir

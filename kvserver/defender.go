@@ -13,15 +13,18 @@ import (
 )
 
 const (
-	defenceInterval = 100 * time.Millisecond // time between two rounds of the defender
-	drainTimeout    = 600 * time.Millisecond // a handover waits this long for the entry in flight
+	defenceInterval = 100 * time.Millisecond // time between two checks of the leader's health
+	drainTimeout    = 600 * time.Millisecond // how long a handover waits for the write in flight
 
-	cpuProbeRounds           = 3 // number of CPU probes in a row in which a follower must beat the leader
+	// number of consecutive CPU probes in which a follower must get more CPU time than the leader
+	cpuProbeRounds = 3
+	// These constants bound the backoff after CPU probes that found no better node.
 	minCPURetry, maxCPURetry = 5 * time.Second, 80 * time.Second
 )
 
-// A defender gives up the node's leaderships when its log hangs (Config.StepDownAfter) or the node is much slower than
-// its followers (Config.HandOver). It never waits for Raft's main loop, which may be blocked on the disk.
+// A leaderHealthMonitor makes the node give up its leadership of all shards if the node is much slower than its
+// followers (Config.HandOver), or of those shards whose log hangs (Config.StepDownAfter). It never waits for Raft's
+// main loop, which may be blocked on the disk.
 type defender struct {
 	s      *server
 	stalls stallMeter
@@ -51,7 +54,8 @@ func (d *defender) run(ctx context.Context) error {
 	}
 }
 
-// runRound steps down from the groups whose log hangs. If there are none, it checks whether this node is a slow leader.
+// runRound checks the leader's health once. It steps down in the Raft groups whose log hangs. If no log hangs, it
+// checks whether this node is much slower than its followers.
 func (d *defender) runRound(ctx context.Context) {
 	d.trackSuccessors(ctx)
 	limit := time.Duration(d.s.c.StepDownAfter)
@@ -76,15 +80,15 @@ func (d *defender) runRound(ctx context.Context) {
 	}
 }
 
-// survey returns the health reports of g's followers, and the size of g's quorum.
+// pollFollowers returns the health reports of g's followers, and the size of g's quorum.
 func (d *defender) survey(ctx context.Context, g *group, probe transport.Probe) (reports []healthReport, quorum int) {
 	voters := g.voters()
 	quorum = len(voters)/2 + 1
 	return d.s.peers.survey(ctx, withoutPeer(voters, g.c.ID), quorum, probe), quorum
 }
 
-// stepDown gives up the hung groups if a quorum of followers can still write. Otherwise no other leader could commit
-// either, and this one still serves reads.
+// stepDown gives up the leadership of the groups whose log hangs, if a quorum of followers can still write. Otherwise
+// no other leader could commit either, and this leader can at least serve reads.
 func (d *defender) stepDown(ctx context.Context, hung []*group, limit time.Duration) {
 	reports, quorum := d.survey(ctx, hung[0], transport.ProbeDisk)
 	disk := func(p healthReport) time.Duration { return max(p.Probed, p.Appending) }
@@ -96,8 +100,8 @@ func (d *defender) stepDown(ctx context.Context, hung []*group, limit time.Durat
 	}
 }
 
-// handOverIfSlow gives the slow-leader rule one observation, and hands over the led groups if the rule finds this node
-// slow.
+// handOverIfSlow passes one observation to the slowLeaderDetector. If the detector finds this node slow, the node hands
+// over the groups that it leads.
 func (d *defender) handOverIfSlow(ctx context.Context, led []*group) {
 	o := observation{probe: d.rule.nextProbe(time.Now())}
 	o.reports, o.quorum = d.survey(ctx, led[0], o.probe)
@@ -139,7 +143,8 @@ func (d *defender) confirmCPUStarvation(ctx context.Context, found *slowLeaderFi
 		if len(reports) > 0 {
 			found.peers = reports[0].Probed
 		}
-		if !muchSlower(found.peers, found.own) { // more CPU time is better
+		// the arguments are swapped because these are CPU times, where more is better
+		if !muchSlower(found.peers, found.own) {
 			d.cpuRetry = min(max(2*d.cpuRetry, minCPURetry), maxCPURetry)
 			d.nextCPUProbe = time.Now().Add(d.cpuRetry)
 			d.s.log.Info("defence: this leader stalls, but its follower gets no more CPU time per second",
@@ -150,7 +155,8 @@ func (d *defender) confirmCPUStarvation(ctx context.Context, found *slowLeaderFi
 	return true
 }
 
-// handOverGroups suspends writes and hands each group to the first of successors that can win an election.
+// handOverGroups suspends writes and transfers the leadership of each group to the first of successors that can win an
+// election. For each transfer it increments count and logs msg.
 func (d *defender) handOverGroups(ctx context.Context, groups []*group, successors []healthReport, count *atomic.Uint64, msg string,
 	args ...any,
 ) {
@@ -197,7 +203,7 @@ func (d *defender) awaitSuccessor(ctx context.Context, groups []*group, successo
 	}
 }
 
-// firstElectable returns the first of successors that the other followers would vote for.
+// firstElectableSuccessor returns the first of successors that the other followers would vote for.
 func firstElectable(successors, reports []healthReport, g *group) (Peer, bool) {
 	for _, h := range successors {
 		if hasLongestLog(h.ID, reports, g) && peerIndex(g.voters(), h.ID) >= 0 {
@@ -214,7 +220,8 @@ func hasLongestLog(id string, reports []healthReport, g *group) bool {
 	})
 }
 
-// trackSuccessors keeps redirects correct until Raft learns of the new leader, which it cannot while the disk hangs.
+// trackSuccessors asks the peers for the current leader of each group that this node has given up, so that redirects
+// stay correct. Raft cannot learn of the new leader while this node's disk hangs.
 func (d *defender) trackSuccessors(ctx context.Context) {
 	var reports []healthReport
 	asked := false
@@ -238,14 +245,14 @@ func (d *defender) trackSuccessors(ctx context.Context) {
 	}
 }
 
-// resign ends this node's service as the leader of term, and makes successor start an election. If that fails, the
-// followers elect a leader after their heartbeat timeout.
+// resign makes this node stop serving as the leader of term, and asks successor to start an election. If that request
+// fails, the followers elect a leader after their heartbeat timeout.
 func (g *group) resign(term uint64, successor Peer) {
 	g.successor.Store(&successor)
 	g.reads.revokeLease(term)
 	g.reads.resignedTerm.Store(term)
 	g.trans.Mute(term)
-	go func() { // ends with the transport's timeout
+	go func() { // this goroutine ends at the latest when the RPC times out
 		req := &transport.HandOverRequest{
 			RPCHeader: g.reads.header, Term: term,
 			Pause: time.Duration(g.c.HandOverPause),

@@ -12,7 +12,7 @@ import (
 // startClusterWithTestDisks starts three nodes whose log appends the test can delay or block.
 func startClusterWithTestDisks(t *testing.T, tune func(*Config)) *testCluster {
 	conf := testConfigs(t, 3, func(c *Config) {
-		stableLeaderConfig(c) // only a handover changes the leader
+		stableLeaderConfig(c) // the long timeouts ensure that only a handover changes the leader
 		c.Reads, c.Timeout = "lease", Duration(testTimeout)
 		tune(c)
 	})
@@ -41,7 +41,7 @@ func TestALeaderWhoseLogHangsStepsDown(t *testing.T) {
 	eventually(t, "old leader that follows", func() bool { return k.nodes[old].s.groups[0].successor.Load() == nil })
 	k.dial(successor).mustReply("(nil)", "GET", "b")
 
-	// A delayed copy of the request must not start an election against the new leader's lease.
+	// A delayed copy of the handover request must not start an election while the new leader holds a lease.
 	g, third := k.nodes[old].s.groups[0], k.conf[3-old-successor]
 	req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: g.reads.resignedTerm.Load()}
 	eventually(t, "new term", func() bool { return k.nodes[3-old-successor].s.status().Term > req.Term })
@@ -70,15 +70,15 @@ func TestASlowLeaderHandsOverAllItsShards(t *testing.T) {
 
 func TestSlowLeaderRule(t *testing.T) {
 	const ms = time.Millisecond
-	// A node holds a follower's latencies: probe is the result of a disk probe, and link is the follower's own round
-	// trip to a quorum.
+	// A node holds a follower's latencies. probe is the result of a disk probe, and link is the follower's own
+	// round-trip time to a quorum.
 	type node struct{ disk, probe, rtt, link, handedOver time.Duration }
 	fast, fine, stuck := node{disk: ms, probe: ms}, node{disk: 2 * ms}, node{disk: ms, probe: probeFailed}
 	far, near, former := node{rtt: 20 * ms, link: 20 * ms}, node{rtt: 20 * ms, link: ms}, node{handedOver: time.Hour}
 	slow := node{disk: 50 * ms, probe: 50 * ms}
 	for name, tt := range map[string]struct {
 		disk, stall, cpu time.Duration // the leader's append latency, scheduling stall and CPU time per second
-		every            int           // the leader's disk is slow in one of this many rounds
+		every            int           // the leader's disk is slow only in every nth round, for this n
 		followers        []node
 		cause, successor string
 	}{

@@ -64,13 +64,13 @@ func (d Downstream) check() (errs []error) {
 	return errs
 }
 
-// A downstreamMeter counts the write-through traffic of all groups of a node.
+// downstreamStats counts the writes to the downstream cache from all Raft groups of a node.
 type downstreamMeter struct {
 	writes, failed, retried, dropped, timedOut atomic.Uint64
 	attemptLatency, wait                       histogram
 }
 
-// A writeThrough is one group's queue of updates for the downstream cache, with the worker that sends them.
+// A cacheWriter holds one Raft group's queue of updates for the downstream cache, and runs the worker that sends them.
 type writeThrough struct {
 	Downstream
 	maxQueued    int           // maximum number of queued commands
@@ -80,12 +80,12 @@ type writeThrough struct {
 	tracer       *stages.Recorder
 	group        uint8
 	wake         chan struct{}
-	ctx          context.Context // canceled by abandon
+	ctx          context.Context // canceled when abort is called
 	cancel       context.CancelFunc
 
 	mu      sync.Mutex
-	waiting []delivery // queued deliveries, starting with those being sent
-	queued  int        // total number of commands in waiting
+	waiting []delivery // the queued updates, starting with those being sent
+	queued  int        // total number of cache commands in queue
 
 	// Only the worker goroutine uses the following fields.
 	conn              net.Conn // nil while not connected; closed when ctx ends
@@ -93,12 +93,12 @@ type writeThrough struct {
 	stopCloseOnCancel func() bool
 }
 
-// A delivery holds the cache updates that result from one log entry.
+// A cacheUpdate holds the writes to the downstream cache that result from one log entry.
 type delivery struct {
 	commands     []byte // SET and DEL commands, encoded in the Redis protocol
 	commandCount int
 	appliedAt    time.Time
-	waiters      []pendingOp // the client commands whose replies wait for this delivery
+	waiters      []pendingOp // the client commands whose replies wait for this update
 	res          []result
 	times        stageTimes
 }
@@ -112,7 +112,7 @@ func newWriteThrough(c Config, read func([]op, []result), meter *downstreamMeter
 	return t
 }
 
-// deliver queues the cache updates for a batch of applied commands, and at once answers the commands that need not wait
+// enqueue queues the cache updates for a batch of applied commands, and at once answers the commands that need not wait
 // for the cache. It does not retain the slices that it is given.
 func (t *writeThrough) deliver(batch []pendingOp, ops []op, res []result, at stageTimes) {
 	d := delivery{appliedAt: time.Now(), times: at}
@@ -130,7 +130,7 @@ func (t *writeThrough) deliver(batch []pendingOp, ops []op, res []result, at sta
 		d.waiters = append(d.waiters, batch[i])
 		d.res = append(d.res, res[i])
 	}
-	defer func() { // answer last, because a client's command may be overwritten once it has its reply
+	defer func() { // answer these commands last, because their memory may be reused once they have a reply
 		for _, i := range free {
 			batch[i].answerWithTimes(res[i], at)
 		}
@@ -193,7 +193,7 @@ func appendRequest(b []byte, words ...[]byte) []byte {
 	return b
 }
 
-// finishDelivery records the outcome of a delivery and answers the commands that waited for it.
+// finishUpdate records the outcome of a cache update and answers the client commands that waited for it.
 func (t *writeThrough) finishDelivery(d *delivery, err error) {
 	t.meter.wait.record(time.Since(d.appliedAt))
 	if err != nil {
@@ -210,7 +210,7 @@ func (t *writeThrough) finishDelivery(d *delivery, err error) {
 	}
 }
 
-// run sends queued deliveries to the cache until abandon is called.
+// run sends the queued updates to the cache until abort is called.
 func (t *writeThrough) run() error {
 	defer t.disconnect()
 	for {
@@ -227,14 +227,14 @@ func (t *writeThrough) run() error {
 			begun := t.tracer.Now()
 			err := t.sendWithRetries(ds)
 			if t.ctx.Err() != nil {
-				return nil // abandon answers the waiting commands
+				return nil // abort answers the waiting commands
 			}
 			t.tracer.Note(&stages.Record{
 				Kind: stages.Through, Group: t.group, Peer: stages.NoPeer, A: ds[0].times.index,
 				B: ds[len(ds)-1].times.index,
 				T: [9]int64{stages.ThroughBegun: begun, stages.ThroughDone: t.tracer.Now()},
 			})
-			// Free the queue first, so that a client that has its answer finds room for its next write.
+			// Dequeue before replying, so that a client that has its reply finds space in the queue for its next write.
 			t.dequeue(ds)
 			for i := range ds {
 				t.finishDelivery(&ds[i], err)
@@ -243,7 +243,7 @@ func (t *writeThrough) run() error {
 	}
 }
 
-// dequeue removes the deliveries that peekBatch returned from the head of the queue.
+// dequeue removes the updates that peekBatch returned from the head of the queue.
 func (t *writeThrough) dequeue(ds []delivery) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -253,10 +253,11 @@ func (t *writeThrough) dequeue(ds []delivery) {
 	t.waiting = slices.Delete(t.waiting, 0, len(ds))
 }
 
-// maxPipelineCommands is the most commands sent to the cache in one pipeline, unless a single delivery is larger.
+// maxPipelineCommands is the maximum number of commands that are sent to the cache in one pipeline, unless a single
+// cacheUpdate is larger.
 const maxPipelineCommands = 1 << 12
 
-// peekBatch returns the deliveries at the head of the queue without removing them.
+// peekBatch returns the updates at the head of the queue without removing them.
 func (t *writeThrough) peekBatch() (ds []delivery) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -271,7 +272,7 @@ func (t *writeThrough) peekBatch() (ds []delivery) {
 	return ds
 }
 
-// sendWithRetries sends the deliveries, and retries up to t.Retries times with exponential backoff.
+// sendWithRetries sends the updates to the cache, and retries up to t.Retries times with exponential backoff.
 func (t *writeThrough) sendWithRetries(ds []delivery) error {
 	pause := time.Duration(t.Backoff)
 	for try := 0; ; try++ {
@@ -357,7 +358,7 @@ func (t *writeThrough) expire(now time.Time) {
 	}
 }
 
-// abandon stops the worker and answers all waiting client commands with UNKNOWN.
+// abort stops the worker and answers all waiting client commands with UNKNOWN.
 func (t *writeThrough) abandon() {
 	t.cancel()
 	t.mu.Lock()

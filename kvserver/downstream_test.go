@@ -143,7 +143,7 @@ func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 	const slow = 60 * time.Millisecond
 	refuse := func(int) string { return "-ERR out of order\r\n" }
 	never := func(int) string { return "…" }
-	late := func(int) string { time.Sleep(slow); return "" } // a slow cache
+	late := func(int) string { time.Sleep(slow); return "" } // a cache that replies slowly
 	second := func(n int) string {
 		if n == 0 {
 			return "-ERR not yet\r\n"
@@ -155,11 +155,11 @@ func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 		replyTo    func(int) string
 		d          Downstream
 		tune       func(*Config)
-		want       string // prefix of the answer to a write
+		want       string // expected prefix of the reply to the client's write
 		minLatency time.Duration
 		retried    uint64
 		failed     uint64
-		late       uint64 // attempts that timed out
+		late       uint64 // expected number of attempts that time out
 	}{
 		{"slow", late, Downstream{Timeout: Duration(5 * time.Second)}, nil, "OK", slow, 0, 0, 0},
 		{"slow, and nobody waits", late, Downstream{Timeout: Duration(5 * time.Second), Mode: "async"}, nil, "OK", 0, 0, 0, 0},
@@ -235,7 +235,7 @@ func TestRaftDoesNotWaitForACache(t *testing.T) {
 	if n := hung.nodes[0].s.downstreamMeter.dropped.Load(); n != 2 {
 		t.Errorf("%d commands dropped, want 2", n)
 	}
-	hung.stop(0) // stop the node while a delivery is in flight
+	hung.stop(0) // stop the node while a cache update is in flight
 	if got, err := first.readReply(); err != nil ||
 		!strings.HasPrefix(got, "(error) UNKNOWN server shut down before downstream") {
 		t.Errorf("%s, %v", got, err)

@@ -8,17 +8,17 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// entryVersion is the id of the binary codec.
+// binaryCodecID is the id of the binary codec.
 //
 // A Raft entry holds many commands, in the order in which they were proposed:
 //
-//	entry   = codec(1) payload
+//	entry = codec(1) payload
 //
 // This file implements the default codec, binary. The others (codec.go) exist to measure their cost. The binary payload
 // is:
 //
 //	payload = count command*
-//	command = kind [session seq] [commandExtras] nargs arg*
+//	command = kind [session seq] [extras] nargs arg*
 //	session = arg
 //	extras  = nfields (name value)* padding
 //	arg     = length bytes
@@ -28,7 +28,7 @@ import (
 // an unknown codec or kind, because guessing could make its state diverge.
 const entryVersion = 1
 
-// Size limits in bytes. They must be the same on every node, because the results of commands depend on them.
+// These are size limits in bytes. They must be the same on every node, because the results of commands depend on them.
 const (
 	maxKeyBytes       = 64 << 10
 	maxValueBytes     = resp.MaxValue
@@ -47,7 +47,8 @@ const (
 	opCAS                       // arguments: key old new
 	opMSet                      // arguments: (key value)...
 	opSession                   // argument: session id
-	// argument: key; reads are in the log only if they are between the writes of one pipeline
+	// opGet has the argument key. It and the following kinds are reads, which are in the log only if they lie between
+	// the writes of one pipeline.
 	opGet
 	opMGet   // arguments: key...
 	opExists // arguments: key...
@@ -56,7 +57,7 @@ const (
 	opEnd
 )
 
-// Flags in the kind byte of an encoded command.
+// These flags in the kind byte of an encoded command show that a session or filler data (commandExtras) follows.
 const (
 	onceBit   = 0x80
 	extrasBit = 0x40
@@ -79,7 +80,7 @@ func (k opKind) acceptsArgCount(n int) bool {
 	return n == a.min || (a.step > 0 && n > a.min && (n-a.min)%a.step == 0)
 }
 
-// An op is one command as it is replicated.
+// An op is one parsed command, in the form in which it is stored in the Raft log and applied.
 type op struct {
 	kind    opKind
 	args    [][]byte

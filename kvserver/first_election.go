@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// startFirstElections avoids the election timeout at startup in the groups that this node should lead first. As soon as
-// the peers listen, it starts elections in each such group until the group has any leader. Later elections have no
-// preferred node.
+// startFirstElections starts elections at startup, so that the cluster need not wait for an election timeout. It does
+// so in the Raft groups of which this node should be the first leader. As soon as the peers listen, it starts elections
+// in each such group until the group has any leader. Later elections have no preferred node.
 func (s *server) startFirstElections(ctx context.Context) error {
 	var own []*group
 	for _, g := range s.groups {
@@ -54,7 +54,7 @@ func (g *group) campaignUntilLeaderKnown(ctx context.Context) error {
 	}
 }
 
-// awaitPeers waits until all peers listen, or a quorum does and a second has gone by.
+// awaitPeers waits until all peers accept connections, or until a quorum does and one second has passed.
 func (s *server) awaitPeers(ctx context.Context, voters []Peer) {
 	start := time.Now()
 	missing := withoutPeer(voters, s.c.ID)

@@ -16,7 +16,7 @@ import (
 
 // A frontEnd serves the Redis protocol. Each connection has a reader goroutine, which parses commands, serves reads and
 // starts writes, and a writer goroutine, which replies to finished writes. So a shared connection can have several
-// batches of writes in flight. Reads that arrive during one batch form the next.
+// batches of writes in flight. The reads that arrive while one batch of reads is served form the next batch.
 type frontEnd struct {
 	c      Config
 	table  commandTable
@@ -24,10 +24,11 @@ type frontEnd struct {
 	info   func() string
 	clock  *wallClock
 	tracer *stages.Recorder
-	cache  *readCache // nil if reads never miss
+	cache  *readCache // simulates cache misses after a restart; nil if there are none
 
+	// These count the open connections, and the connections accepted and rejected so far.
 	clients, accepted, rejected atomic.Int64
-	pending                     atomic.Int64 // number of command runs that have begun and are not yet answered
+	pending                     atomic.Int64 // number of command batches that have begun and are not yet answered
 	commands, failures          atomic.Uint64
 
 	mu    sync.Mutex // guards conns and each connection's identity
@@ -87,16 +88,16 @@ func (f *frontEnd) accept(wg *sync.WaitGroup, conn net.Conn) {
 	wg.Go(func() { f.writeLoop(cl) })
 }
 
-// Limits on one connection's unanswered writes: the number of command runs, and their total size in bytes.
+// These constants limit one connection's unanswered writes: the number of batches, and their total size in bytes.
 const (
 	maxPending      = 64
 	maxPendingBytes = 2 * resp.MaxRequest
 )
 
-// maxBurst is the largest number of pipelined commands that are executed together.
+// maxBatchCommands is the largest number of pipelined commands that are executed together.
 const maxBurst = 512
 
-// A client is one connection's state.
+// A client holds the state of one client connection.
 type client struct {
 	id          int64
 	conn        net.Conn
@@ -109,43 +110,43 @@ type client struct {
 	inMulti    bool // the connection is between MULTI and EXEC
 	quit       bool
 	closed     bool       // the client has closed the connection
-	readerRun  commandRun // reused for the command runs that the reader answers itself
+	readerRun  commandRun // reused for the batches that the reader goroutine answers itself
 	cmds       []parsedCommand
-	// Trace timestamps: when the latest input was received, and when it was parsed.
+	// These trace timestamps record when the latest input was received, and when it was parsed.
 	received, parsed int64
 
 	wmu          sync.Mutex // guards w and traceRecords
 	w            *resp.Writer
-	traceRecords []stages.Record // records of the requests whose replies wait for the next flush
+	traceRecords []stages.Record // trace records of the requests whose replies wait for the next flush
 
 	mu           sync.Mutex    // guards the following fields
-	pending      []*commandRun // unanswered runs of writes, in the order of arrival
+	pending      []*commandRun // unanswered batches of writes, in the order of arrival
 	pendingBytes int           // total size of the arguments in pending
 	freeRuns     []*commandRun
 
-	runFinished   chan struct{} // signaled when a run in pending may have finished
+	runFinished   chan struct{} // signaled when a batch in pending may have finished
 	pendingShrank chan struct{} // signaled when pending has become shorter
 	readerDone    chan struct{} // closed by the reader when all commands are answered
 }
 
-// A commandRun is a sequence of consecutive commands of a pipeline that are executed together.
+// A commandBatch is a sequence of consecutive commands of a pipeline that are executed together.
 type commandRun struct {
 	class runClass
-	group *group // the group of the run's commands; for reads on several shards, that of the first read
+	group *group // the Raft group of the commands; for reads on several shards, the group of the first read
 	cmds  []parsedCommand
 	call  *call
 	bytes int // total size of the commands' arguments
 
-	refused []string // by shard, the error reply to the run's reads; "" if they may proceed
+	refused []string // the error reply to the batch's reads on each shard; "" if they may proceed
 
-	received, parsed int64 // the client's timestamps of the same names when the run began
+	received, parsed int64 // trace timestamps of when the commands were received and parsed
 }
 
-// A runClass determines how a commandRun is executed.
+// A batchClass determines how a commandBatch is executed.
 type runClass uint8
 
 const (
-	classLocal runClass = iota // commands that need no other node
+	classLocal runClass = iota // commands that this node answers without Raft
 	classRead
 	classWrite // writes, and any reads between them, which also go through the log
 )
@@ -211,8 +212,8 @@ func (f *frontEnd) serveBuffered(cl *client) error {
 	return nil
 }
 
-// executeRun serves the reads, or starts the writes, of the first command run in cmds. It returns the number of
-// commands in that run.
+// executeBatch serves the reads, or starts the writes, of the first batch of commands in cmds. It returns the number of
+// commands in that batch.
 //
 // The commands of one connection take effect in order, at least within a shard: writes are ordered by their position in
 // the log, and any other command waits for the writes before it.
@@ -249,7 +250,7 @@ func (f *frontEnd) executeRun(cl *client, cmds []parsedCommand) (n int) {
 	return n
 }
 
-// submitWrites submits a run of writes to the proposer. The writer goroutine sends the replies.
+// submitWrites submits a batch of writes to the proposer. The writer goroutine sends the replies.
 func (f *frontEnd) submitWrites(cl *client, g *group, cmds []parsedCommand) {
 	r := cl.allocRun()
 	r.class = classWrite
@@ -271,21 +272,21 @@ func (f *frontEnd) submitWrites(cl *client, g *group, cmds []parsedCommand) {
 	cl.pending = append(cl.pending, r)
 	cl.pendingBytes += r.bytes
 	cl.mu.Unlock()
-	if r.call.finished.Load() { // the call may have finished before the run was added to pending
+	if r.call.finished.Load() { // the call may have finished before the batch was added to pending
 		trySignal(cl.runFinished)
 	}
 }
 
-// firstRun returns the length, class and shard of the command run at the head of cmds. For reads on several shards,
-// shard is that of the first read.
+// firstBatch returns the length, class and shard of the batch of commands at the head of cmds. For reads on several
+// shards, shard is the shard of the first read.
 func firstRun(cmds []parsedCommand, local bool) (n int, c runClass, shard int) {
-	several := false // the run has reads on several shards, so no write can join it
+	several := false // whether the batch has reads on several shards, in which case no write can join it
 	for i := range cmds {
 		s := &cmds[i]
 		switch {
 		case s.errReply != "":
 		case s.spec.barrier:
-			return max(n, 1), c, shard // a barrier at the head is a run of its own, of classLocal
+			return max(n, 1), c, shard // a command that must run alone forms its own batch, of classLocal
 		case s.op.kind == 0:
 		case c == classRead && s.op.kind.isRead():
 			several = several || s.shard != shard
@@ -305,7 +306,7 @@ func firstRun(cmds []parsedCommand, local bool) (n int, c runClass, shard int) {
 	return n, c, shard
 }
 
-// fill resets the call and gives it the operations of cmds.
+// reset prepares the call for reuse, and fills it with the operations of cmds.
 func (c *call) fill(cmds []parsedCommand) {
 	c.ops = c.ops[:0]
 	c.shards = c.shards[:0]
@@ -322,7 +323,7 @@ func (c *call) fill(cmds []parsedCommand) {
 	}
 }
 
-// fail sets every result of the call to the error text. No other goroutine may have the call.
+// fail sets every result of the call to the error text. No other goroutine may be using the call.
 func (c *call) fail(text string) {
 	for i := range c.ops {
 		c.res[i] = errorResult(text)
@@ -330,7 +331,7 @@ func (c *call) fail(text string) {
 	c.finished.Store(true)
 }
 
-// writeLoop writes the replies of finished runs, in order, until the reader is done.
+// writeLoop writes the replies of finished batches of writes, in order, until the reader goroutine has ended.
 func (f *frontEnd) writeLoop(cl *client) {
 	for {
 		select {
@@ -354,7 +355,7 @@ func (f *frontEnd) writeLoop(cl *client) {
 	}
 }
 
-// writeReplies writes the replies of a finished run. The caller holds wmu.
+// writeReplies writes the replies of a finished batch. The caller holds cl.wmu.
 func (f *frontEnd) writeReplies(cl *client, r *commandRun) {
 	c := r.call
 	if r.class == classRead {
@@ -406,7 +407,7 @@ func (f *frontEnd) writeResult(w *resp.Writer, r *result) {
 	}
 }
 
-// allocRun returns a recycled command run, or a new one.
+// allocBatch returns a recycled commandBatch, or a new one.
 func (cl *client) allocRun() *commandRun {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
@@ -436,8 +437,8 @@ func (cl *client) oldestPending() *commandRun {
 	return cl.pending[0]
 }
 
-// drain waits until at most n runs of writes are pending and they hold at most the given number of bytes. It always
-// returns, because the proposer answers every write within Config.Timeout.
+// awaitPendingWrites waits until at most n batches of writes are pending and they hold at most the given number of
+// bytes. It always returns, because the proposer answers every write within Config.Timeout.
 func (cl *client) drain(n, bytes int) {
 	for {
 		cl.mu.Lock()
@@ -471,8 +472,8 @@ func (f *frontEnd) flushLocked(cl *client) {
 	cl.traceRecords = cl.traceRecords[:0]
 }
 
-// traceRun creates trace records with the stage times of a run's commands, and keeps them until the replies are sent.
-// The caller holds wmu.
+// traceBatch creates trace records with the stage times of a batch's commands, and keeps them until the replies are
+// sent. The caller holds cl.wmu.
 func (f *frontEnd) traceRun(cl *client, r *commandRun) {
 	if len(r.call.ops) == 0 || f.tracer == nil {
 		return
@@ -495,7 +496,7 @@ func (f *frontEnd) traceRun(cl *client, r *commandRun) {
 			value = o.args[len(o.args)-1]
 		case opGet, opDel:
 		default:
-			continue // histories do not contain this kind of command
+			continue // other commands do not appear in a workload's history, so they need no record
 		}
 		cl.traceRecords = append(cl.traceRecords, stages.Record{
 			Kind: stages.Request, Group: r.call.shards[i], Code: uint8(o.kind) | mark, Peer: stages.NoPeer,
@@ -519,8 +520,8 @@ func trySignal(c chan struct{}) {
 	}
 }
 
-// redisMode is the mode reported to clients for any number of nodes and shards. Clients for a single server still work
-// with the leader.
+// redisMode is the server mode that INFO and HELLO report, for any number of nodes and shards. A client that expects a
+// single server still works if it connects to the leader.
 const redisMode = "cluster"
 
 // role returns this node's role in Redis terms: it is a master if it leads any group.

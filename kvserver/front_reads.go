@@ -2,8 +2,8 @@ package kvserver
 
 import "slices"
 
-// confirmReads waits until the reads of a run may be served from the local state, or records in the run why they may
-// not. It confirms all shards concurrently.
+// confirmReads waits until the reads of a batch may be served from the local state, or records in the batch why they
+// may not. It confirms the leadership of all shards concurrently.
 func (f *frontEnd) confirmReads(r *commandRun) {
 	c := r.call
 	first := c.shards[0]
@@ -44,7 +44,7 @@ func (f *frontEnd) confirmReads(r *commandRun) {
 	}
 }
 
-// refuse records why the run's reads on a shard cannot be served.
+// refuseReads records the error reply to the batch's reads on a shard.
 func (r *commandRun) refuse(shard int, why string, shards int) {
 	for len(r.refused) < shards {
 		r.refused = append(r.refused, "")
@@ -52,7 +52,7 @@ func (r *commandRun) refuse(shard int, why string, shards int) {
 	r.refused[shard] = why
 }
 
-// executeReads computes the results of a run of reads from the local state of their shards.
+// executeReads computes the results of a batch of reads from the local state of their shards.
 func (f *frontEnd) executeReads(r *commandRun) {
 	c := r.call
 	c.times.locking = f.tracer.Now()

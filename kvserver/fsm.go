@@ -28,10 +28,10 @@ type resultCode uint8
 const (
 	resOK   resultCode = 1 + iota // the reply is +OK
 	resNil                        // the reply is null
-	resInt                        // the reply is the integer result.n
-	resBulk                       // the reply is the string result.s
+	resInt                        // the reply is the integer result.number
+	resBulk                       // the reply is the string result.text
 	resList                       // the reply is the array result.list
-	resFail                       // the reply is the error result.s, which includes its prefix, such as ERR
+	resFail                       // the reply is the error result.text, which includes its prefix, such as ERR
 )
 
 var (
@@ -43,16 +43,16 @@ func intResult(n int) result         { return result{code: resInt, n: int64(n)} 
 func bulkResult(s string) result     { return result{code: resBulk, s: s} }
 func errorResult(text string) result { return result{code: resFail, s: text} }
 
-// An fsm is the replicated state. Raft calls Apply, ApplyBatch, Snapshot and
-// Restore from one goroutine; reads come from many.
+// An fsm is the replicated state machine of one shard. Raft calls Apply, ApplyBatch, Snapshot and Restore from one
+// goroutine. Reads come from many goroutines.
 type fsm struct {
 	keys  keyspace.Map
-	locks *locks // protect keys between the applying goroutine and readers
+	locks *locks // synchronize access to keys between the applying goroutine and readers
 
-	mu        sync.Mutex // held while the state is changed, or while a view of it is taken or released
+	mu        sync.Mutex // held while the state changes, and while a stateView is created or released
 	sessions  sessions
 	applied   uint64 // index of the last entry that this state machine has applied
-	openViews int    // number of views that have not been released
+	openViews int    // number of stateViews that have not been released
 
 	ops       []op  // scratch space of Raft's goroutine: the commands of the current batch
 	entryEnds []int // scratch space: for each entry of the batch, the index in ops at which it ends
@@ -83,7 +83,7 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	begun := f.tracer.Now()
-	f.decode(logs) // before taking any lock, so that a slow codec causes no lock waits
+	f.decode(logs) // decode before taking any lock, so that a slow codec causes no lock waits
 	decoded := f.tracer.Now()
 	t := f.locks.beginApply(&f.mu)
 	defer f.mu.Unlock()
@@ -133,8 +133,8 @@ func (f *fsm) decode(logs []*raft.Log) {
 	}
 }
 
-// applyInSection applies one command within a critical section. In mode sharded it takes the locks of the command's
-// keys.
+// applyInSection applies one command within a critical section. In the lock mode "sharded", it takes the locks of the
+// command's keys.
 func (f *fsm) applyInSection(t *criticalSection, o *op) result {
 	if f.locks.mode != lockSharded {
 		r := f.apply(o)
@@ -152,7 +152,7 @@ func (f *fsm) applyInSection(t *criticalSection, o *op) result {
 	return r
 }
 
-// lockSet returns the locks of a command's keys.
+// locksFor returns the set of locks that protect a command's keys.
 func (f *fsm) lockSet(o *op) (set lockSet) {
 	step := 1
 	switch o.kind {
@@ -231,7 +231,7 @@ func (f *fsm) execute(o *op) result {
 	return query(f.keys, o)
 }
 
-// query returns the result of a read command. The caller holds the locks needed to read from.
+// executeRead returns the result of a read command. The caller holds the locks that the read needs.
 func query(from keyspace.Reader, o *op) result {
 	switch o.kind {
 	case opGet:
@@ -265,8 +265,8 @@ func query(from keyspace.Reader, o *op) result {
 	panic(fmt.Sprintf("kvserver: unknown command kind %d", o.kind))
 }
 
-// read serves reads from the current local state, and returns how long it waited for locks, in ns. The caller should
-// set timed in one of every readSampleRate calls.
+// read serves reads from the current local state, and returns how long it waited for locks, in ns. If timed is set, it
+// also records how long it held the locks. The caller should set timed in one of every readSampleRate calls.
 func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 	t := f.locks.beginRead(timed)
 	defer func() { f.locks.end(&t); waited = t.waited }()

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A gate wraps one node's transport. It can fail the node's messages to chosen peers, and delay the responses to
+// A faultyLink wraps one node's transport. It can fail the node's messages to chosen peers, and delay the responses to
 // messages that were delivered.
 type gate struct {
 	peerLink
@@ -23,7 +23,7 @@ type gate struct {
 	heldResponses    int
 }
 
-// gates holds the gate of each node, by node id.
+// faultyLinks holds the faultyLink of each node, by node id.
 type gates map[string]*gate
 
 func (g gates) wrap(id string, l peerLink) peerLink {
@@ -77,7 +77,7 @@ func (g *gate) heldCount() int {
 
 var errCut = errors.New("cut")
 
-// forward calls send unless the peer is cut off, and delays the response if responses are being held.
+// forward calls send unless the peer is blocked, and delays the response while holdResponses is in effect.
 func (g *gate) forward(to raft.ServerID, send func() error) error {
 	g.mu.Lock()
 	cut, hold := g.cutOff[to], g.releaseResponses
@@ -175,7 +175,7 @@ func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 		defer f.mu.Unlock()
 		return len(f.waiting) == 2
 	})
-	time.Sleep(20 * time.Millisecond) // lets Raft's main loop register the naive future
+	time.Sleep(20 * time.Millisecond) // give Raft's main loop time to register the VerifyLeader call
 	release()
 
 	if err := naive.Error(); err != nil {
@@ -213,7 +213,7 @@ func TestCanceledProposerLeavesWritesQueued(t *testing.T) {
 	cancel()
 	p, c := newProposer(nil, s.c, s.codec, nil), &call{ops: make([]op, 1), res: make([]result, 1)}
 	p.queue = []pendingOp{{c: c, gen: c.begin(1)}}
-	for range 20 { // select picks at random between the canceled context and the wake-up
+	for range 20 { // repeat, because select picks at random between the canceled context and the wake-up
 		trySignal(p.wake)
 		p.run(canceled)
 	}
@@ -266,7 +266,8 @@ func TestRepliesOfPartitionedLeader(t *testing.T) {
 	k.dial(k.leader()).mustReply(`"4"`, "GET", "k")
 }
 
-// TestExpiredWrites keeps a leader from committing an entry until Config.Timeout has passed.
+// TestTimedOutWriteIsUnknownIfProposedAndRefusedIfQueued keeps a leader from committing an entry until Config.Timeout
+// has passed.
 func TestExpiredWrites(t *testing.T) {
 	t.Parallel()
 	g := gates{}
@@ -290,11 +291,11 @@ func TestExpiredWrites(t *testing.T) {
 		t.Errorf("write in the queue = %s, want UNAVAIL", got)
 	}
 	g.heal()
-	// The write that was in flight can commit now; the withdrawn write must never be applied.
+	// The write that was in flight can commit now. The write that was refused from the queue must never be applied.
 	c := k.dial(k.leader())
 	eventually(t, "first write", func() bool { return c.do("GET", "a") == `"1"` })
 	c.mustReply("(nil)", "GET", "b")
-	// A connection whose command expired still works.
+	// A connection whose command timed out must still work.
 	for i := range 20 {
 		c1.mustReply("OK", "SET", "c", fmt.Sprint(i))
 		c1.mustReply(fmt.Sprintf("%q", fmt.Sprint(i)), "GET", "c")

@@ -10,13 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stopTheWorld makes the runtime's own stop-the-world pause last d. It returns the time from the start of the
-// collection until the P was released.
+// stopTheWorld causes a real stop-the-world GC pause of length d. It returns the time from the start of the collection
+// until the pause ended.
 //
-// One thread holds its P in a raw nanosleep: the scheduler does not know that the thread is in the kernel, and cannot
-// preempt it because its signals are blocked. Another goroutine starts a collection, whose sweep termination must stop
-// every P and so waits for that one. The runtime reports the wait as a GC pause (/sched/pauses/total/gc:seconds,
-// GODEBUG=gctrace=1).
+// One thread holds its P (a processor of Go's scheduler) in a raw nanosleep: the scheduler does not know that the
+// thread is in the kernel, and cannot preempt it because its signals are blocked. Another goroutine starts a
+// collection, whose sweep termination must stop every P and so waits for the held one. The runtime reports the wait as
+// a GC pause (/sched/pauses/total/gc:seconds, GODEBUG=gctrace=1).
 func stopTheWorld(d time.Duration) (time.Duration, error) {
 	// Allow only one pause at a time. Also exclude changes of GOMAXPROCS: they stop the world too, which must not
 	// happen after the P is held and before the collection starts.

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// TestStopTheWorldWithAnyGOMAXPROCS runs in a child process, because a process whose world never restarts could not
-// report the failure.
+// TestStopTheWorldPausesForRequestedTimeWithAnyGOMAXPROCS runs in a child process, because a process whose pause never
+// ends could not report the failure.
 func TestStopTheWorldWithAnyGOMAXPROCS(t *testing.T) {
 	const requested, childEnv = 30 * time.Millisecond, "BROWNOUT_TEST_STOPPED_WORLD"
 	if os.Getenv(childEnv) != "" {

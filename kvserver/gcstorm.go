@@ -10,17 +10,18 @@ import (
 	"time"
 )
 
-// A gcStorm is a fault that keeps the garbage collector busy, with a pointer-heavy heap ballast, a low GOGC, a memory
-// limit and a steady rate of garbage.
+// A gcStorm is a fault that keeps the garbage collector busy. It combines a large live heap full of pointers (the
+// ballast), a low GOGC, a memory limit and a constant rate of garbage.
 type gcStorm struct {
 	mu               sync.Mutex
-	cancel           context.CancelFunc // cancels the active storm; nil if there is none
+	cancel           context.CancelFunc // cancels the active fault; nil if there is none
 	done             chan struct{}
-	savedGOGC        int // the GOGC to restore when the storm ends
+	savedGOGC        int // the GOGC to restore when the fault ends
 	savedMemoryLimit int64
 }
 
-// StormRequest starts a GC storm; a heap size of 0 ends it.
+// StormRequest is the body of POST /fault/gcstorm, which starts a fault that keeps the garbage collector busy. A
+// HeapBytes of 0 ends the fault.
 type StormRequest struct {
 	HeapBytes  int64 `json:"heap_bytes"`
 	GOGC       int64 `json:"gogc"`
@@ -53,12 +54,12 @@ func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 	return okReply, nil
 }
 
-// start starts a storm and returns at once; the ballast grows in the background. The caller holds mu.
+// start starts the fault and returns at once. The heap ballast grows in the background. The caller holds mu.
 func (g *gcStorm) start(req StormRequest) {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
 	g.done = make(chan struct{})
-	// Disable the GC while the ballast grows; with the storm's GOGC it would scan the ballast repeatedly.
+	// Disable the GC while the ballast grows, because with the fault's low GOGC it would scan the ballast repeatedly.
 	g.savedGOGC = debug.SetGCPercent(gcOff)
 	g.savedMemoryLimit = debug.SetMemoryLimit(-1)
 	if req.LimitBytes > 0 {
@@ -75,7 +76,7 @@ func (g *gcStorm) start(req StormRequest) {
 	}()
 }
 
-// stop ends the active storm, if any, and releases its memory. The caller holds mu.
+// stop ends the active fault, if any, and releases its memory. The caller holds mu.
 func (g *gcStorm) stop() {
 	if g.cancel == nil {
 		return
@@ -85,7 +86,7 @@ func (g *gcStorm) stop() {
 	g.cancel = nil
 	debug.SetGCPercent(g.savedGOGC)
 	debug.SetMemoryLimit(g.savedMemoryLimit)
-	go debug.FreeOSMemory() // runs a collection, which the caller need not wait for
+	go debug.FreeOSMemory() // this runs a collection, which the caller need not wait for
 }
 
 // A ballastNode is 64 bytes of pointers, all of which the garbage collector has to scan.
@@ -93,7 +94,8 @@ type ballastNode struct{ pointers [8]*ballastNode }
 
 const ballastNodeBytes = 64
 
-// A ballast holds the heads of the linked lists that keep a storm's heap live.
+// A ballast is live heap memory that exists only to give the garbage collector work. It holds the heads of linked
+// lists.
 type ballast []*ballastNode
 
 // growBallast allocates linked lists of nodes until they total size bytes or ctx ends.
@@ -129,8 +131,8 @@ const garbageInterval = time.Millisecond
 // however much garbage is allocated.
 type garbageObject [ballastNodeBytes]byte
 
-// makeGarbage allocates perS bytes per second until ctx ends. If GC assists delay it, it catches up on at most 0.1 s of
-// allocations.
+// makeGarbage allocates bytesPerSecond bytes of garbage per second until ctx ends. If GC assists delay it, it catches
+// up on at most 0.1 s of allocations.
 func makeGarbage(ctx context.Context, perS int64) {
 	tick := time.NewTicker(garbageInterval)
 	defer tick.Stop()

@@ -28,8 +28,8 @@ func TestGCStormGrowsHeapAndRestoresSettings(t *testing.T) {
 			t.Errorf("%s was taken", bad)
 		}
 	}
-	const heap = 32 << 20 // far more than what earlier tests still hold or release
-	for range 2 {         // a second storm replaces the first
+	const heap = 32 << 20 // far more memory than earlier tests still hold or release
+	for range 2 {         // the second request replaces the fault of the first
 		if err := post(`{"heap_bytes":33554432,"gogc":20,"alloc_bytes_per_s":1048576}`); err != nil {
 			t.Fatal(err)
 		}

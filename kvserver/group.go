@@ -14,7 +14,8 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A group is this node's member of one Raft group: log, state machine, and the write and read paths.
+// A group is this node's member of the Raft group of one shard. It holds the log, the state machine, and the write and
+// read paths.
 type group struct {
 	c               Config // the node's configuration, except that Dir is the group's directory
 	index           int    // the shard number, counted from 0
@@ -22,8 +23,8 @@ type group struct {
 	clock           *wallClock
 	tracer          *stages.Recorder
 	downstreamMeter *downstreamMeter
-	firstStart      bool // this is the group's first start on this node
-	initialLeader   bool // this node should be the group's first leader
+	firstStart      bool // whether the group runs on this node for the first time
+	initialLeader   bool // whether this node should be the group's first leader
 
 	store        *storage
 	trans        *meteredTransport
@@ -35,9 +36,10 @@ type group struct {
 	changes      leaderChanges
 	peers        *surveyor
 
-	successor        atomic.Pointer[Peer] // the presumed leader after this node has resigned, until Raft knows one
-	redirects        atomic.Uint64        // rotates over the members when this node is not one and redirects clients
-	memberChangeLock chan struct{}        // holds a token during a membership change
+	successor atomic.Pointer[Peer] // the presumed leader after this node has resigned, until Raft knows one
+	// a counter that picks the members in turn as redirect targets while this node is not a member
+	redirects        atomic.Uint64
+	memberChangeLock chan struct{} // a semaphore that is held during a membership change
 
 	proposerDone chan struct{} // closed when the proposer has ended
 }
@@ -125,8 +127,8 @@ func (g *group) startRaft() error {
 	}
 	g.trans.SetFirstStart(g.firstStart)
 	g.trans.onAccepted = func(id raft.ServerID, term uint64, sent time.Time) { g.reads.onAccepted(id, term, g.clock.at(sent)) }
-	// Raft may call back as soon as it runs, so create the readConfirmer first. It does not use Raft before this node
-	// is the leader.
+	// Raft may call back as soon as it runs, so create the readConfirmer first. The readConfirmer does not use Raft
+	// before this node is the leader.
 	g.reads = newReadConfirmer(g.c, nil, g.trans, g.redirect)
 	g.reads.clock = g.clock
 	var running atomic.Pointer[raft.Raft]
@@ -166,8 +168,8 @@ func (g *group) startRaft() error {
 // maxAppendEntries is the largest number of entries in one AppendEntries message.
 const maxAppendEntries = 64
 
-// sendAhead sends entries to the followers before this node stores them, if it stores them as the leader. It is called
-// in Raft's main goroutine.
+// sendAhead sends new entries to the followers before this node has stored them, provided that this node is the leader
+// of their term. It is called in Raft's main goroutine.
 func (g *group) sendAhead(r *raft.Raft, logs []*raft.Log) {
 	if len(logs) == 0 || len(logs) > maxAppendEntries {
 		return
@@ -182,7 +184,8 @@ func (g *group) sendAhead(r *raft.Raft, logs []*raft.Log) {
 	}
 }
 
-// run starts the group's goroutines, which run until ctx ends. The proposer is not added to all; see server.stop.
+// run starts the group's goroutines in the errgroup all. They run until ctx ends. The proposer's goroutine is started
+// outside the errgroup, because it may never end (see server.stop).
 func (g *group) run(ctx context.Context, all *errgroup.Group) {
 	all.Go(func() error { return g.reads.run(ctx) })
 	go func() {
@@ -202,7 +205,8 @@ type leaderChanges struct {
 	won, lost int
 }
 
-// watchLeadership applies a barrier at the start of every term that this node leads.
+// watchLeadership counts changes of leadership, and applies a Raft barrier at the start of every term in which this
+// node is the leader.
 func (g *group) watchLeadership(ctx context.Context) error {
 	barriers := errgroup.Group{}
 	defer barriers.Wait()
@@ -239,13 +243,14 @@ func (g *group) watchLeadership(ctx context.Context) error {
 // barrierRetryInterval is the interval between two attempts to apply a term's barrier.
 const barrierRetryInterval = 50 * time.Millisecond
 
-// applyBarrier enables reads in term. It retries for as long as this node leads that term,
-// since a leader without a barrier serves no reads.
+// applyBarrier commits a Raft barrier, which enables reads in term. It retries for as long as this node is the leader
+// of that term, since a leader serves no reads before its barrier is applied.
 func (g *group) applyBarrier(ctx context.Context, term uint64) {
 	start := time.Now()
 	for g.leadsTerm(term) {
 		err := awaitFuture(ctx, g.raft.Barrier(0))
-		// The term is the same before and after, and a term is led only once: the barrier belongs to it.
+		// This node led term both before and after the barrier, and it leads a term only once. So the barrier belongs
+		// to term.
 		if err == nil && g.leadsTerm(term) {
 			g.reads.setVoters(g.voters()) // membership changes wait until markBarrierApplied is called
 			g.reads.markBarrierApplied(term)
@@ -275,8 +280,8 @@ func awaitFuture(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// redirect returns the error reply of a node that is not the leader: MOVED with the address to try, or UNAVAIL if it
-// knows none.
+// redirectReply returns the error reply of a node that is not the leader: MOVED with the address to try, or UNAVAIL if
+// it knows no such address.
 func (g *group) redirect() string {
 	if p := g.redirectTarget(); p.ID != g.c.ID {
 		return movedPrefix + p.Client

@@ -17,12 +17,12 @@ import (
 const (
 	probeTimeout     = time.Second            // a probe that takes longer has failed
 	probeFailed      = time.Hour              // the latency reported for a failed probe
-	cpuProbeDuration = 200 * time.Millisecond // two default periods of a CPU quota
+	cpuProbeDuration = 200 * time.Millisecond // twice the default period of a cgroup CPU quota
 	probeFile        = "probe"                // name of the file in the data directory that disk probes write
 )
 
-// A healthReporter measures this node's health for its peers and for its own [defender]. Every node answers health
-// requests, whatever its settings.
+// A healthReporter measures this node's health for its peers and for its own [leaderHealthMonitor]. Every node answers
+// health requests, whatever its settings.
 type healthReporter struct {
 	s          *server
 	diskProbes singleflight.Group
@@ -83,7 +83,7 @@ func (h *healthReporter) probeDisk() time.Duration {
 	return probeFailed
 }
 
-// probeLink returns the round trip that this node would need to reach a quorum.
+// probeLink returns the round-trip time that this node would need to reach a quorum.
 func (h *healthReporter) probeLink() time.Duration {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
@@ -92,12 +92,13 @@ func (h *healthReporter) probeLink() time.Duration {
 	return quorumRTT(h.s.peers.survey(ctx, withoutPeer(voters, h.s.c.ID), need, transport.NoProbe), need)
 }
 
-// quorumRTT returns the time until need peers have answered.
+// quorumRTT returns the round-trip time within which the given number of peers (need) have replied.
 func quorumRTT(reports []healthReport, need int) time.Duration {
 	return nthSmallest(reports, need, func(r healthReport) time.Duration { return r.rtt })
 }
 
-// probeCPU returns the CPU time per second that the process gets when it asks for at least one CPU; 0 if unknown.
+// probeCPU spins for cpuProbeDuration and returns the CPU time per second that the process got meanwhile, or 0 if that
+// is unknown.
 func probeCPU() time.Duration {
 	start := time.Now()
 	before := cpuTime()
@@ -114,8 +115,8 @@ func perSecond(d, elapsed time.Duration) time.Duration {
 	return time.Duration(float64(d) / elapsed.Seconds())
 }
 
-// A stallMeter measures how late this process runs after a timer has fired. It samples only while its results are
-// read, which spares the followers the wake-ups.
+// A stallSampler measures scheduling stalls: how late this process runs after a timer has fired. It samples only while
+// its results are being read, so that followers avoid the wake-ups.
 type stallMeter struct {
 	sampleRequests chan struct{}
 	longest        atomic.Int64
@@ -142,7 +143,7 @@ func (m *stallMeter) run(ctx context.Context) error {
 	}
 }
 
-// takeLongest returns the longest stall since the last call, and keeps the meter sampling.
+// takeLongest returns the longest stall since the last call, and makes the sampler continue.
 func (m *stallMeter) takeLongest() time.Duration {
 	trySignal(m.sampleRequests)
 	return time.Duration(m.longest.Swap(0))

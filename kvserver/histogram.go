@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A histogram counts durations in buckets that are an eighth of their value
-// wide. The zero value is ready, and all methods may be called concurrently.
+// A histogram counts durations in buckets whose width is at most an eighth of their lower bound. The zero value is
+// ready to use, and all methods may be called concurrently.
 type histogram struct {
 	count, sum, max atomic.Int64
 	bucket          [8 * 61]atomic.Int64
@@ -90,7 +90,7 @@ func summaryOf(all ...*histogram) Latency {
 	}
 }
 
-// A Bucket counts the durations from FromNS up to, but not including, BelowNS.
+// A Bucket is one bucket of a histogram. It counts the durations from FromNS up to, but not including, BelowNS.
 type Bucket struct {
 	FromNS  int64 `json:"from_ns"`
 	BelowNS int64 `json:"below_ns"`

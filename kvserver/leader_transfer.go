@@ -18,14 +18,14 @@ import (
 // refuses every entry in every later term that it leads, including the barrier that reads
 // wait for. The transfer here keeps no state in the library, and every step has a deadline.
 
-// The first and the longest interval between two checks of a peer's log.
+// These are the shortest and the longest interval between two checks of a peer's log.
 const minPollInterval, maxPollInterval = 2 * time.Millisecond, 50 * time.Millisecond
 
 var errTransferTimeout = errors.New("leadership transfer timed out")
 
-// transferTo makes the first of the candidates that has the whole log stand for election.
-// It returns nil once this node no longer leads. Writes are refused only after a candidate
-// has answered, so a transfer to a peer that is down does not interrupt them.
+// transferTo transfers leadership to the first of the candidates that has the whole log. It returns nil once this node
+// is no longer the leader. Writes are refused only after a candidate has replied, so a transfer to a peer that is down
+// does not interrupt them.
 func (g *group) transferTo(ctx context.Context, candidates []Peer) error {
 	term, ok := g.reads.leaderTerm()
 	switch {
@@ -53,14 +53,15 @@ func (g *group) transferTo(ctx context.Context, candidates []Peer) error {
 	return g.handOver(election, term, peer)
 }
 
-// firstCaughtUp returns the first of the peers whose log has all entries that this node has now.
+// awaitCaughtUpPeer waits until the log of one of the peers has all entries that this node has now, and returns that
+// peer.
 func (g *group) firstCaughtUp(ctx context.Context, term uint64, peers []Peer) (Peer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	last := g.raft.LastIndex()
 	ready := make(chan Peer, len(peers))
 	for _, p := range peers {
-		go func() { // ends with ctx, or with the transport's timeout after it
+		go func() { // this goroutine ends with ctx, or when its last RPC times out after that
 			for pause := minPollInterval; g.leadsTerm(term) &&
 				!g.hasEntry(p, term, last); pause = min(2*pause, maxPollInterval) {
 				select {
@@ -83,8 +84,8 @@ func (g *group) firstCaughtUp(ctx context.Context, term uint64, peers []Peer) (P
 	}
 }
 
-// hasEntry sends Raft's consistency check without entries. The peer accepts it only if its
-// log matches this node's up to index, which must be an entry of term.
+// peerHasEntry reports whether p's log matches this node's log up to index, which must be an entry of term. It sends
+// Raft's consistency check: an AppendEntries request without entries.
 func (g *group) hasEntry(p Peer, term, index uint64) bool {
 	req := &raft.AppendEntriesRequest{RPCHeader: g.reads.header, Term: term, PrevLogEntry: index, PrevLogTerm: term}
 	var resp raft.AppendEntriesResponse
@@ -92,11 +93,11 @@ func (g *group) hasEntry(p Peer, term, index uint64) bool {
 	return err == nil && resp.Success
 }
 
-// handOver makes p stand for election, and waits until this node no longer leads term.
+// handOver makes p start an election, and waits until this node is no longer the leader of term.
 func (g *group) handOver(ctx context.Context, term uint64, p Peer) error {
 	g.reads.revokeLease(term)
 	sent := make(chan error, 1)
-	go func() { // ends with the transport's timeout
+	go func() { // this goroutine ends at the latest when the RPC times out
 		req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: term}
 		sent <- g.trans.HandOver(raft.ServerAddress(p.Raft), req)
 	}()
@@ -116,6 +117,7 @@ func (g *group) handOver(ctx context.Context, term uint64, p Peer) error {
 	return nil
 }
 
+// isLeaderOfTerm reports whether term is the current term and this node is its leader.
 func (g *group) leadsTerm(term uint64) bool {
 	now, ok := g.reads.leaderTerm()
 	return ok && now == term

@@ -51,7 +51,7 @@ func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *gr
 	resume()
 	eventually(t, "second election", func() bool {
 		if leader.raft.State() == raft.Follower {
-			_ = leader.startElection() // tried again if it fails
+			_ = leader.startElection() // a failed attempt is repeated at the next poll
 			time.Sleep(100 * time.Millisecond)
 		}
 		return leader.raft.State() == raft.Leader
@@ -79,8 +79,8 @@ func TestAFailedTransferLeavesTheLeaderInService(t *testing.T) {
 	}
 }
 
-// TestAFailedTransferOfTheLibrary logs whether hashicorp/raft#696 reproduces. The result is counted for
-// docs/evidence/track-record.md and does not fail the test.
+// TestAFailedTransferByRaftLibraryLogsWhetherWritesResume logs whether the bug hashicorp/raft#696 reproduces. The
+// result is counted for docs/evidence/track-record.md and does not fail the test.
 func TestAFailedTransferOfTheLibrary(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("measures a bug of hashicorp/raft: set BROWNOUT_BUGS=1")

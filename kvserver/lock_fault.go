@@ -10,23 +10,26 @@ import (
 	"time"
 )
 
-// LockRequest lists all active lock faults of a node; the zero value heals them.
+// LockRequest is the body of POST /fault/lock. It lists all lock faults that should be active on a node. The zero value
+// ends all of them.
 type LockRequest struct {
 	Holds   []LockHold   `json:"holds,omitempty"`
 	Convoys []LockConvoy `json:"convoys,omitempty"`
 }
 
-// LockHold extends lock hold times, as slow code under a lock would, once per critical section (a batch of applied
-// entries or of reads). In mode sharded it holds the locks of the batch's first command.
+// LockHold is a fault that extends lock hold times by AddNS, as slow code under a lock would. It does so once per
+// critical section (a batch of applied entries or of reads). In the lock mode "sharded", it holds the locks of the
+// batch's first command.
 type LockHold struct {
 	AddNS int64   `json:"add_ns"`
-	Which string  `json:"which"` // apply, read, both
-	Share float64 `json:"share"` // percentage of critical sections, evenly spread
+	Which string  `json:"which"` // the sections to extend: "apply", "read" or "both"
+	Share float64 `json:"share"` // percentage of critical sections to extend, evenly spread
 	Busy  bool    `json:"busy"`  // whether to spin instead of sleeping
 }
 
-// LockConvoy makes 1 + Contenders tasks contend for the lock once per period, like background scans of the state. In
-// mode sharded each task's hold time is split over all locks; in mode lockfree-read only applying is blocked.
+// LockConvoy is a fault that makes 1 + Contenders tasks contend for the state machine's lock once per period, like
+// background scans of the state. In the lock mode "sharded", each task's hold time is split over all locks. In the mode
+// "lockfree-read", the tasks block only the applying of entries.
 type LockConvoy struct {
 	HoldNS     int64 `json:"hold_ns"`
 	PeriodNS   int64 `json:"period_ns"`
@@ -34,7 +37,7 @@ type LockConvoy struct {
 	Busy       bool  `json:"busy"`
 }
 
-// Limits of a LockRequest.
+// These constants limit the values in a LockRequest.
 const (
 	maxLockTime       = time.Minute
 	maxContenders     = 256
@@ -69,8 +72,9 @@ func (r LockRequest) check(mode string) error {
 	return nil
 }
 
-// maxHolders returns how many goroutines can sleep while holding a lock at the same time: one for the holds, and one
-// for each convoy in each group. In mode sharded all tasks of a convoy count, since each can hold a different lock.
+// maxHolders returns how many goroutines can sleep while holding a lock at the same time: one for all LockHolds
+// together, and one for each LockConvoy in each Raft group. In the lock mode "sharded", all tasks of a convoy count,
+// since each can hold a different lock.
 func (r LockRequest) maxHolders(groups []*group) int {
 	n := 0
 	if len(r.Holds) > 0 {
@@ -87,6 +91,7 @@ func (r LockRequest) maxHolders(groups []*group) int {
 	return min(n, maxSleepingHolders)
 }
 
+// maxSleepingHolders caps the result of maxHolders, and so the increase of GOMAXPROCS during lock faults.
 const maxSleepingHolders = 16
 
 // lockFaults holds the active lock faults of a node.
@@ -95,7 +100,7 @@ type lockFaults struct {
 
 	mu         sync.Mutex
 	cancel     context.CancelFunc // cancels the active faults; nil if there are none
-	extraProcs int                // number of Ps added to GOMAXPROCS for goroutines that sleep while holding a lock
+	extraProcs int                // how much GOMAXPROCS was raised for goroutines that sleep while holding a lock
 	convoys    sync.WaitGroup
 }
 
@@ -116,8 +121,8 @@ func (h *activeHold) shouldExtend(writes bool) bool {
 	return math.Floor(n*h.Share/100) > math.Floor((n-1)*h.Share/100)
 }
 
-// extendHold is called right after a lock is taken. It delays the caller as the active holds require, at most once per
-// critical section.
+// extendHold delays the caller as the active LockHold faults require, at most once per critical section. It is called
+// right after a lock is taken.
 func (f *lockFaults) extendHold(t *criticalSection) {
 	if t.acquired {
 		return
@@ -134,8 +139,7 @@ func (f *lockFaults) extendHold(t *criticalSection) {
 	}
 }
 
-// pass lets time pass until the monotonic time end (in ns) or until ctx ends. It spins if busy is set, and otherwise
-// sleeps.
+// pass waits until the monotonic time end (in ns), or until ctx ends. It spins if busy is set, and otherwise sleeps.
 func pass(ctx context.Context, end int64, busy bool) {
 	const ctxCheckInterval = 20 * time.Millisecond // how often ctx is checked
 	for left := end - monotonic(); left > 0 && ctx.Err() == nil; left = end - monotonic() {
@@ -252,8 +256,8 @@ func (f *fsm) runConvoy(ctx context.Context, c LockConvoy) {
 	}
 }
 
-// holdApplyLock holds the lock used for applying entries for d. In mode sharded it holds each lock in turn for an equal
-// part of d. It calls onAcquired, if not nil, when it has taken the first lock.
+// holdApplyLock takes the lock under which entries are applied, and holds it for d. In the lock mode "sharded", it
+// holds each lock in turn for an equal part of d. It calls onAcquired, if not nil, when it has taken the first lock.
 func (f *fsm) holdApplyLock(ctx context.Context, d time.Duration, busy bool, onAcquired func()) {
 	l := f.locks
 	begin := func() int64 {

@@ -135,8 +135,8 @@ func TestLockConvoyDelaysWrites(t *testing.T) {
 			if mode == lockSharded {
 				want /= 2
 			}
-			// The tasks queue only at the first lock and reach the second one by one. A key's lock is random, so the
-			// write has enough keys to need the first.
+			// The convoy's tasks queue only at the first of the two locks, and reach the second lock one at a time.
+			// Keys map to locks at random, so the write has enough keys to be sure to need the first lock.
 			write := []string{"MSET"}
 			for i := range 32 {
 				write = append(write, fmt.Sprint("k", i), "v")

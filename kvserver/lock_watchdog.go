@@ -16,22 +16,22 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// A lockWatchdog dumps the stacks of all goroutines when a goroutine has waited longer than limit for a lock of the
-// state. The dump includes the lock's holder.
+// A lockWatchdog dumps the stacks of all goroutines when a goroutine has waited longer than maxWait for a lock of the
+// state machine. The dump includes the lock's holder.
 type lockWatchdog struct {
 	limit   time.Duration
 	dir     string
 	waiting [64]atomic.Int64 // each waiter's monotonic start time in ns; 0 marks a free element
 }
 
-// Limits on goroutine dumps.
+// These constants limit how often goroutine dumps are written, and how many are kept.
 const (
 	minDumpInterval = 10 * time.Second
 	maxDumps        = 8 // number of dump files in one directory
 )
 
-// enter registers a waiter and returns its index in w.waiting, or -1 if that is full. It is called only for contended
-// locks.
+// addWaiter registers a goroutine that waits for a lock, and returns its index in w.waitingSince, or -1 if that array
+// is full. It is called only for contended locks.
 func (w *lockWatchdog) enter(now int64) (at int) {
 	for i := range w.waiting {
 		at := (int(now) + i) & (len(w.waiting) - 1)

@@ -9,11 +9,12 @@ import (
 	"brownout/kvserver/internal/keyspace"
 )
 
-// Lock modes, which determine how readers are isolated from the goroutine that applies entries.
+// These are the lock modes (Config.Lock), which determine how readers are isolated from the goroutine that applies
+// entries.
 const (
 	lockGlobal  = "global"        // one mutex for both applying and reading
 	lockRW      = "rw"            // one readers-writer lock
-	lockSharded = "sharded"       // one of lock_shards readers-writer locks for each key
+	lockSharded = "sharded"       // keys are spread over several readers-writer locks
 	lockFree    = "lockfree-read" // readers use the last published state and never wait
 )
 
@@ -37,7 +38,7 @@ type locks struct {
 	watchdog *lockWatchdog
 }
 
-// A lockMeter records how long critical sections waited for locks and how long they held them.
+// lockTimings records how long critical sections waited for locks and how long they held them.
 type lockMeter struct{ applyWait, applyHold, readWait, readHold histogram }
 
 // A shardLock is padded to a cache line, to avoid false sharing between neighbouring locks.
@@ -65,12 +66,12 @@ type criticalSection struct {
 	sampleWeight int   // how many critical sections this sample represents; 0 if it is not timed
 	begun        int64 // monotonic start time; set only if the section is timed
 	waited       int64 // total time spent waiting for locks
-	acquired     bool  // the section has taken its first lock, at which hold faults apply
+	acquired     bool  // whether the section has taken its first lock, which is when LockHold faults apply
 }
 
-// readSampleRate is the number of a client's read batches for each one that is timed. Reading the clock twice would
-// measurably slow down short reads. While a hold fault is active all batches are timed, since they are then slow and
-// few.
+// readSampleRate is the sampling rate of lock times for reads: one of every readSampleRate batches of a client is
+// timed. Reading the clock twice would measurably slow down short reads. While a LockHold fault is active, all batches
+// are timed, since they are then slow and few.
 const readSampleRate = 16
 
 // beginApply locks mu and begins a critical section for applying entries. The caller unlocks mu after calling end.
@@ -91,7 +92,7 @@ func (l *locks) beginApply(mu *sync.Mutex) criticalSection {
 	return t
 }
 
-// beginRead begins a critical section for reads; timed selects it as a sample.
+// beginRead begins a critical section for reads. If timed is set, the section's lock times are recorded as a sample.
 func (l *locks) beginRead(timed bool) (t criticalSection) {
 	switch {
 	case l.mode == lockFree:
@@ -160,7 +161,7 @@ func (m *lockMeter) record(t *criticalSection, held time.Duration) {
 	}
 }
 
-// A lockSet has one bit for each lock of mode sharded.
+// A lockSet is a set of the locks of the lock mode "sharded", with one bit for each lock.
 type lockSet [keyspace.Parts / 64]uint64
 
 // add adds the lock that protects the given partition of the keyspace; locks is the number of locks.
@@ -169,7 +170,7 @@ func (s *lockSet) add(partition uint8, locks int) {
 	s[i/64] |= 1 << (i % 64)
 }
 
-// lock takes the locks in set in ascending order. The set is empty except in mode sharded.
+// lock takes the locks in set in ascending order. The set is empty except in the lock mode "sharded".
 func (l *locks) lock(t *criticalSection, set lockSet) {
 	for w, word := range set {
 		for ; word != 0; word &= word - 1 {
@@ -200,7 +201,7 @@ func (l *locks) unlock(t *criticalSection, set lockSet) {
 	}
 }
 
-// all returns the set of all locks of mode sharded.
+// allShardLocks returns the set of all locks of the lock mode "sharded".
 func (l *locks) all() (set lockSet) {
 	for i := range l.shards {
 		set.add(uint8(i), len(l.shards))

@@ -16,7 +16,7 @@ import (
 type lockLoad struct {
 	reads     int64 // number of reads in every 20 commands
 	clients   int
-	extraHold time.Duration // extra time for which applying holds the lock
+	extraHold time.Duration // extra time for which the lock is held when entries are applied
 }
 
 func (l lockLoad) String() string {
@@ -36,7 +36,7 @@ func BenchmarkLocks(b *testing.B) {
 	}
 }
 
-// The number and length of the time slices in which a lock mode is measured.
+// These constants set the number and length of the time slices in which each lock mode is measured.
 const (
 	lockSlices      = 4 // time slices per mode
 	lockWarmup      = 100 * time.Millisecond

@@ -104,9 +104,9 @@ func TestLockModesAgree(t *testing.T) {
 	}
 }
 
-// TestConcurrentReadsSeeCommandsAtomically runs one writer and many readers. A two-key command must be visible entirely or not at
-// all, a read must see every write acknowledged before it, and reads must never go back to an older state. With a
-// single writer, this is all that linearizability requires.
+// TestConcurrentReadsSeeCommandsAtomically runs one writer and many readers. A two-key command must be visible entirely
+// or not at all, a read must see every write acknowledged before it, and reads must never go back to an older state.
+// With a single writer, this is all that linearizability requires.
 func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 	const rounds = 900
 	for _, c := range lockConfigs {
@@ -138,7 +138,7 @@ func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 					}
 				})
 			}
-			wg.Go(func() { // this goroutine checks views of the whole state
+			wg.Go(func() { // this goroutine checks snapshots of the whole state
 				for !stop.Load() {
 					v := f.view()
 					a := map[string]string{}
@@ -192,7 +192,7 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 				return blockedReader.Match(stacks[:runtime.Stack(stacks, true)])
 			})
 			const pause = 20 * time.Millisecond
-			time.Sleep(pause) // the hold time that the meter must record
+			time.Sleep(pause) // hold the lock for a time that the metrics must show
 			f.locks.unlock(&mine, f.locks.all())
 			f.locks.end(&mine)
 			f.mu.Unlock()

@@ -13,10 +13,10 @@ import (
 // A LogTail follows the WAL files of a running node, without contacting the node.
 type LogTail struct {
 	dir     string
-	offsets map[string]int64 // by file name, the offset read so far, which is the end of a commit
+	offsets map[string]int64 // the offset up to which each file has been read; always the end of a WAL commit
 }
 
-// TailLog follows all logs below a node's data directory from their start.
+// TailLog returns a LogTail that reads all WAL files below a node's data directory from their start.
 func TailLog(dir string) *LogTail { return &LogTail{dir, map[string]int64{}} }
 
 // ErrNoLog reports that there is no WAL file.
@@ -51,7 +51,7 @@ func (t *LogTail) Next(each func(entry []byte)) error {
 	return nil
 }
 
-// An EntryForm describes an entry's encoding and size.
+// An EntryForm describes a log entry: its codec, its number of commands and its size in bytes.
 type EntryForm struct {
 	Codec           string
 	Commands, Bytes int
@@ -59,7 +59,7 @@ type EntryForm struct {
 	ops []op
 }
 
-// ReadEntry reads an entry of any codec.
+// ReadEntry decodes a log entry of any codec and returns its description.
 func ReadEntry(entry []byte) (EntryForm, error) {
 	c, err := codecOf(entry)
 	if err != nil {
@@ -69,7 +69,8 @@ func ReadEntry(entry []byte) (EntryForm, error) {
 	return EntryForm{c.name, len(ops), len(entry), ops}, err
 }
 
-// As returns the entry's size in bytes in another encoding.
+// As returns the size in bytes that the entry would have with the given codec, bytes of padding (bloat) and number of
+// unused fields.
 func (e EntryForm) As(codec string, bloat, fields int) (int, error) {
 	c, err := newEntryEncoder(codec, bloat, fields)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 
 // Storage is the response to GET /storage. Its numbers are sums over the shards.
 type Storage struct {
-	SnapshotIndex uint64 `json:"snapshot_index"` // last entry of the newest snapshot
-	FirstIndex    uint64 `json:"first_index"`    // oldest entry of the log
+	SnapshotIndex uint64 `json:"snapshot_index"` // index of the newest snapshot's last entry
+	FirstIndex    uint64 `json:"first_index"`    // index of the oldest entry in the log
 	FileBytes     uint64 `json:"file_bytes"`     // size of the log's file; only with log "bolt"
 	FileInode     uint64 `json:"file_inode"`     // changes when the file is rewritten; only with log "bolt"
 }
@@ -42,7 +42,7 @@ func (s *server) storage(context.Context, json.RawMessage) (any, error) {
 	return out, nil
 }
 
-// inAllShards returns an admin action that runs op on each shard in turn.
+// actionForAllShards returns an admin action that runs op on each shard in turn.
 func (s *server) inAllShards(op func(*group, context.Context) error) adminAction {
 	return func(ctx context.Context, _ json.RawMessage) (any, error) {
 		var errs []error
@@ -60,7 +60,8 @@ func (g *group) snapshot(ctx context.Context) error {
 	return nil
 }
 
-// compact takes a snapshot and deletes the entries before its last one, regardless of Config.TrailingLogs.
+// compact takes a snapshot and deletes the log entries before the snapshot's last entry, regardless of
+// Config.TrailingLogs.
 func (g *group) compact(ctx context.Context) error {
 	if err := g.snapshot(ctx); err != nil {
 		return err

@@ -16,12 +16,14 @@ import (
 	"brownout/kvserver/internal/transport"
 )
 
-// Membership changes (Ongaro, "Consensus: Bridging Theory and Practice", 4.1): one node at a time, in each shard.
+// This file implements membership changes (Ongaro, "Consensus: Bridging Theory and Practice", 4.1). Each shard adds or
+// removes one node at a time.
 //
-// Raft's configuration holds the members, so logs and snapshots keep them. The address of a node that was added is
-// "raft client", which lets every node redirect clients to it. Config.Peers has the founders' client addresses.
+// Raft's configuration holds the members, so logs and snapshots keep them. The address of a node that was added is its
+// Raft address and its client address, separated by a space, which lets every node redirect clients to it. Config.Peers
+// has the client addresses of the initial members.
 
-// peerOf returns a member's addresses.
+// peerOf converts a member of Raft's configuration to a Peer, with its Raft and client addresses.
 func (g *group) peerOf(s raft.Server) Peer {
 	p := Peer{ID: string(s.ID)}
 	p.Raft, p.Client, _ = strings.Cut(string(s.Address), transport.AddressSeparator)
@@ -39,7 +41,8 @@ func withoutPeer(peers []Peer, id string) []Peer {
 	return slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.ID == id })
 }
 
-// servers returns the latest configuration, committed or not. It does not wait for Raft's main loop.
+// raftServers returns the members of the latest Raft configuration, committed or not. It does not wait for Raft's main
+// loop.
 func (g *group) servers() []raft.Server { return g.raft.GetConfiguration().Configuration().Servers }
 
 // voters returns the members that count for a quorum.
@@ -125,7 +128,8 @@ type MemberRequest struct {
 	Peer
 }
 
-// changeMembers returns the handler of one kind of change. Changes of a shard run one at a time, on its leader.
+// memberChangeAction returns the admin action for one kind of membership change. The changes of a shard run one at a
+// time, on its leader.
 func (s *server) changeMembers(change func(*group, context.Context, uint64, Peer) error) adminAction {
 	return func(ctx context.Context, in json.RawMessage) (any, error) {
 		g, _, err := s.parseShardRequest(in)
@@ -149,7 +153,8 @@ func (s *server) changeMembers(change func(*group, context.Context, uint64, Peer
 		if err := change(g, ctx, term, req.Peer); err != nil {
 			return nil, err
 		}
-		// A repeated request finds its change in the log. The barrier shows that the change is committed.
+		// If the request is a repeat, its change is already in the log but may be uncommitted. The barrier ensures that
+		// it is committed.
 		return okReply, awaitFuture(ctx, g.raft.Barrier(0))
 	}
 }
@@ -179,7 +184,7 @@ func (g *group) addMember(ctx context.Context, term uint64, p Peer) error {
 	if err := awaitFuture(ctx, g.raft.AddNonvoter(id, addr, 0, time.Duration(g.c.Timeout))); err != nil {
 		return err
 	}
-	for range 2 { // the second round covers the entries written during the first
+	for range 2 { // the second wait covers the entries written during the first
 		if _, err := g.firstCaughtUp(ctx, term, []Peer{p}); err != nil {
 			return err
 		}
@@ -219,8 +224,9 @@ func changesMembers(r *raft.Raft, logs []*raft.Log) bool {
 // memberChangeRetryInterval is the interval between two attempts to store a membership change.
 const memberChangeRetryInterval = 50 * time.Millisecond
 
-// shouldRetryMemberChange reports whether a failed append must be repeated. The library adopts a leader's new configuration even
-// if it could not be stored (raft@v1.8.0 raft.go:1236), and would then count another quorum than the other nodes.
+// shouldRetryMemberChange reports whether a failed append holds a membership change and must be repeated. The Raft
+// library adopts a leader's new configuration even if it could not be stored (raft@v1.8.0 raft.go:1236), and would then
+// count a different quorum than the other nodes.
 func shouldRetryMemberChange(r *raft.Raft, logs []*raft.Log) bool {
 	if !changesMembers(r, logs) {
 		return false

@@ -43,7 +43,8 @@ func (l flakyLog) StoreLogs(logs []*raft.Log) error {
 	return l.LogStore.StoreLogs(logs)
 }
 
-// TestReplaceAMember adds an empty node after a compaction, removes the first leader, and restarts the rest.
+// TestMemberCanBeReplacedAndChangeSurvivesRestart adds an empty node after a compaction, removes the first leader, and
+// restarts the other nodes.
 func TestReplaceAMember(t *testing.T) {
 	t.Parallel()
 	const shards = 2
@@ -113,7 +114,7 @@ func TestReplaceAMember(t *testing.T) {
 		}
 	}
 
-	k.mustPost(1, "/compact", "") // n2 has the members in a snapshot, n3 in its log
+	k.mustPost(1, "/compact", "") // after this, n2 has the new membership in a snapshot, and n3 has it in its log
 	for i := range 4 {
 		k.stop(i)
 	}

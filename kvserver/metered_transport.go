@@ -16,7 +16,7 @@ type peerLink interface {
 	raft.WithClose
 	// SendAhead sends a leader's new entries before they are in its own log, to the followers that can use them.
 	SendAhead(logs []*raft.Log, commit uint64)
-	// SentAhead returns the number of messages that SendAhead has sent, and of those whose responses Raft has used.
+	// SentAhead returns how many messages SendAhead has sent, and for how many of them Raft has used the response.
 	SentAhead() (sent, claimed uint64)
 	// Attach lets the transport answer heartbeats that change no state without waiting for r's main loop.
 	Attach(r *raft.Raft)
@@ -33,7 +33,7 @@ type peerLink interface {
 // a peer accepts, for read leases.
 type meteredTransport struct {
 	peerLink
-	// Called for each accepted message; it must be set before Raft starts.
+	// onAccepted is called for each message that a peer accepts. It must be set before Raft starts.
 	onAccepted func(peer raft.ServerID, term uint64, sent time.Time)
 
 	rpcs, failed atomic.Uint64
@@ -58,7 +58,7 @@ func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 	return nil
 }
 
-// transport returns the settings of the connections to peers.
+// transportConfig returns the settings of the connections to peers.
 func (c Config) transport() transport.Config {
 	t := transport.Config{
 		Addr: c.Raft, Groups: c.Shards, Heartbeat: time.Duration(c.Heartbeat), AcceptStale: c.Bug == bugStaleTerm,

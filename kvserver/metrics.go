@@ -11,7 +11,7 @@ import (
 
 // Metrics is the response to GET /metrics. Counters start at 0 with the process.
 type Metrics struct {
-	AtNS     int64 `json:"at_ns"` // Unix time (CLOCK_REALTIME)
+	AtNS     int64 `json:"at_ns"` // when the metrics were read, as Unix time (CLOCK_REALTIME)
 	UptimeNS int64 `json:"uptime_ns"`
 
 	Clients  int64  `json:"clients"`
@@ -19,26 +19,26 @@ type Metrics struct {
 	Failures uint64 `json:"failures"` // commands that returned an error
 
 	Entries       uint64  `json:"entries"`        // entries proposed by this node and committed
-	EntryCommands uint64  `json:"entry_commands"` // commands in those entries
-	Queued        int     `json:"queued"`         // writes waiting
+	EntryCommands uint64  `json:"entry_commands"` // commands in the entries counted by Entries
+	Queued        int     `json:"queued"`         // writes that wait to be proposed
 	Commit        Latency `json:"commit"`         // latency of an entry, from proposal to apply
 
 	Store        Latency `json:"store"` // latency of log appends, including fsync
 	StoreEntries uint64  `json:"store_entries"`
 	StoreBytes   uint64  `json:"store_bytes"`
 
-	Fsync        Latency  `json:"fsync"` // latency of the fsyncs of log appends; only with log: wal
+	Fsync        Latency  `json:"fsync"` // latency of the fsyncs of log appends; only for the WAL
 	FsyncBuckets []Bucket `json:"fsync_buckets,omitempty"`
 
 	ReadsConfirmed uint64  `json:"reads_confirmed"`
 	ReadRounds     uint64  `json:"read_rounds"` // heartbeats sent to confirm reads
 	ReadWait       Latency `json:"read_wait"`   // latency of a read, from arrival to confirmation
 
-	PeerRPCs   uint64  `json:"peer_rpcs"` // heartbeats and unpipelined entries
+	PeerRPCs   uint64  `json:"peer_rpcs"` // heartbeats and unpipelined AppendEntries calls sent
 	PeerFailed uint64  `json:"peer_failed"`
 	PeerRTT    Latency `json:"peer_rtt"`
 	SentAhead  uint64  `json:"sent_ahead"`  // messages with entries sent before they were in the leader's own log
-	AheadAsked uint64  `json:"ahead_asked"` // those messages whose responses Raft used
+	AheadAsked uint64  `json:"ahead_asked"` // those SentAhead messages whose responses Raft used
 
 	Codec Codec `json:"codec"`
 	Locks Locks `json:"locks"`
@@ -55,17 +55,17 @@ type Metrics struct {
 // DownstreamMetrics counts the commands for the write-through cache.
 type DownstreamMetrics struct {
 	Queued  int     `json:"queued"`  // commands queued or in flight
-	Writes  uint64  `json:"writes"`  // commands completed
+	Writes  uint64  `json:"writes"`  // commands that the cache completed
 	Failed  uint64  `json:"failed"`  // commands that failed or have an unknown outcome
 	Dropped uint64  `json:"dropped"` // failed commands that were dropped because the queue was full
-	Retried uint64  `json:"retried"` // retries, each of a batch of commands
+	Retried uint64  `json:"retried"` // retries of a batch of commands
 	Late    uint64  `json:"late"`    // attempts that timed out
-	Took    Latency `json:"took"`    // latency of one attempt
+	Took    Latency `json:"took"`    // latency of one attempt to send a batch
 	Wait    Latency `json:"wait"`    // latency from applying an entry until its cache update ended
 }
 
-// Locks holds lock wait and hold times per critical section (a batch of applied entries or of reads). Reads are sampled
-// and scaled up; in mode lockfree-read they take no lock.
+// Locks holds lock wait and hold times per critical section (a batch of applied entries or of reads). The times of
+// reads are sampled and scaled up. In the lock mode "lockfree-read", reads take no lock.
 type Locks struct {
 	Mode      string  `json:"mode"`
 	Shards    int     `json:"shards,omitempty"`
@@ -84,7 +84,7 @@ type Codec struct {
 	Decode     Coding `json:"decode"`
 }
 
-// Coding summarizes encoded or decoded entries.
+// Coding summarizes the cost of either encoding or decoding log entries.
 type Coding struct {
 	Entry    Latency `json:"entry"` // latency per entry
 	Commands uint64  `json:"commands"`
@@ -122,7 +122,7 @@ type Runtime struct {
 	GOGC         uint64   `json:"gogc"`
 }
 
-// A RuntimeH summarizes a runtime histogram. Quantiles are upper bucket bounds.
+// A RuntimeH summarizes a histogram of the Go runtime. Quantiles are upper bucket bounds.
 type RuntimeH struct {
 	Count uint64 `json:"count"`
 	SumNS int64  `json:"sum_ns"` // estimated from bucket midpoints

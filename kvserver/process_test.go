@@ -74,7 +74,7 @@ func (k *testCluster) spawn(i int) {
 	k.procs[i] = cmd
 }
 
-// kill ends process i at once, with kill -9, and waits until it is gone.
+// kill sends SIGKILL to the process of node i, and waits until it has exited.
 func (k *testCluster) kill(i int) {
 	if cmd := k.procs[i]; cmd != nil {
 		cmd.Process.Kill()
@@ -83,7 +83,7 @@ func (k *testCluster) kill(i int) {
 	}
 }
 
-// leaderProcess waits for a process that leads and can serve reads.
+// waitForLeaderProcess waits until a node process is the leader and can serve reads, and returns its index.
 func (k *testCluster) leaderProcess() int {
 	k.tb.Helper()
 	found := -1

@@ -14,7 +14,8 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A call carries a batch of commands through the proposer or the readConfirmer. It completes as a whole and is reused.
+// A call carries a batch of commands and their results between a client connection and the proposer or the
+// readConfirmer. It completes when all commands have a result, and is then reused.
 type call struct {
 	ops    []op
 	shards []uint8 // the shard of each op
@@ -26,16 +27,16 @@ type call struct {
 
 	abandoned atomic.Bool // the client has closed its connection; see Config.DropAbandoned
 
-	// mu guards the following fields. gen counts the uses of the call, so that a late result of an earlier use is
-	// ignored.
+	// mu guards the following fields. generation counts the uses of the call, so that a late result of an earlier use
+	// is ignored.
 	mu        sync.Mutex
 	gen       uint64
 	remaining int
 	times     stageTimes
 }
 
-// stageTimes holds the times at which a call passed the stages that the front end cannot observe, for [stages.Record].
-// The times are 0 if tracing is off.
+// stageTimes holds the trace timestamps of the processing stages that the front end cannot observe itself (see
+// [stages.Record]). The times are 0 if tracing is off.
 type stageTimes struct {
 	queued, proposed, locking, locked, answered int64
 	index                                       uint64 // index of the log entry that holds the call's commands
@@ -53,7 +54,7 @@ func (c *call) begin(n int) (gen uint64) {
 	return c.gen
 }
 
-// A pendingOp is a command that waits for its result: op i of call c in generation gen, queued at time queuedAt.
+// A pendingOp is a command that waits for its result. It refers to one op in one generation (use) of a call.
 type pendingOp struct {
 	c        *call
 	gen      uint64
@@ -81,8 +82,9 @@ func (s pendingOp) answerWithTimes(r result, at stageTimes) {
 	}
 }
 
-// A proposer batches the writes of all connections into Raft entries: writes that queue up during one entry form the
-// next. Only one entry is in flight, since more make batches smaller and lower the throughput.
+// A proposer batches the writes of all connections into Raft entries. The writes that queue up while one entry is in
+// flight form the next entry. Only one entry is in flight, since more would make batches smaller and lower the
+// throughput.
 type proposer struct {
 	raft         *raft.Raft
 	limits       Config
@@ -92,9 +94,9 @@ type proposer struct {
 	group        uint8 // the shard number, for trace records
 	codec        *codecState
 	wake         chan struct{}
-	busy         chan struct{} // holds a token while an entry is in flight, or while writes are suspended
+	busy         chan struct{} // a semaphore that is held while an entry is in flight, or while writes are suspended
 	dirty        dirtyState
-	writeThrough *writeThrough // the queue for the downstream cache; nil if there is no cache
+	writeThrough *writeThrough // writes to the downstream cache; nil if there is no cache
 
 	mu          sync.Mutex
 	closed      bool
@@ -321,7 +323,7 @@ func (p *proposer) expire(now time.Time) {
 
 // withdraw refuses a queued write. The caller holds mu and removes the write from the queue.
 func (p *proposer) withdraw(s pendingOp, reply string) {
-	p.queuedBytes -= s.c.ops[s.i].size() // before the reply, after which the call is reused
+	p.queuedBytes -= s.c.ops[s.i].size() // read the size before replying, because the call is reused after the reply
 	s.answer(errorResult(reply))
 }
 
@@ -359,7 +361,8 @@ func (p *proposer) refuseQueue(reply string) {
 	p.queue = slices.Delete(p.queue, 0, len(p.queue))
 }
 
-// abandon answers the writes that are still in flight after shutdown and the grace period with UNKNOWN.
+// failInflight answers the writes that are still in flight with UNKNOWN. It is called after the grace period of a
+// shutdown.
 func (p *proposer) abandon() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A readCache gives reads the latency of a look-aside cache that a restart has emptied. The first read of a key waits
-// for a loader that serves one miss at a time. A miss that takes longer than Config.CacheTimeout fails and does not fill
+// A readCache simulates the latency of a look-aside cache that a restart has emptied. The first read of a key waits for
+// a loader that serves one miss at a time. A miss that takes longer than Config.CacheTimeout fails and does not fill
 // the cache, but the loader still spends its time on it. Values always come from the replicated state.
 type readCache struct {
 	missLatency, timeout time.Duration
@@ -17,7 +17,8 @@ type readCache struct {
 	loaderFreeAt time.Time            // when the loader will have served all queued misses
 }
 
-// newReadCache returns nil if reads never miss: the cache is off, or the node has no keys from before its start.
+// newReadCache returns an empty cache, or nil if reads never miss. Reads never miss if the cache is off, or if this is
+// the node's first start.
 func newReadCache(c Config, restarted bool) *readCache {
 	if c.CacheMiss == 0 || !restarted {
 		return nil
@@ -52,7 +53,7 @@ func (rc *readCache) lookUp(key []byte, now time.Time) (wait time.Duration, fail
 	return queued + rc.missLatency, ""
 }
 
-// awaitReadCache waits until the keys of a run of reads are in the cache, or refuses the reads.
+// awaitReadCache waits until the keys of a batch of reads are in the cache, or refuses the reads.
 func (f *frontEnd) awaitReadCache(r *commandRun) {
 	now := time.Now()
 	longest := time.Duration(0)

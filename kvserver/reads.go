@@ -76,19 +76,20 @@ type readConfirmer struct {
 	header       raft.RPCHeader
 	clock        *wallClock    // the clock that leases are measured on
 	peersChanged chan struct{} // signaled when the set of peers has changed
-	resignedTerm atomic.Uint64 // the last term that this node gave up without Raft; see group.resign
+	resignedTerm atomic.Uint64 // the last term whose leadership this node gave up, bypassing Raft (see group.resign)
 
 	mu          sync.Mutex
 	peers       []*peerState // the other voters
 	newPeers    []*peerState // the peers for which run has not yet started a goroutine
 	peersNeeded int          // number of peers that must confirm a read, besides this node
-	term        uint64       // the term to which waiting and the peers' confirmations belong
+	term        uint64       // the term to which the waiting reads and the peers' confirmations belong
 	barrierTerm uint64       // the last term whose barrier has been applied
-	// the last term in which this node offered its leadership to another; leases of that term are void
+	// handedOverTerm is the last term in which this node offered its leadership to another node. Leases of that term
+	// are invalid.
 	handedOverTerm uint64
 	lastSeq        uint64      // sequence number of the latest read
 	sentSeq        uint64      // a heartbeat has been sent for all reads up to this sequence number
-	waiting        []pendingOp // unconfirmed reads, oldest first; seq holds their sequence numbers
+	waiting        []pendingOp // unconfirmed reads, oldest first; waitingSeqs holds their sequence numbers
 	seq            []uint64
 	closed         bool // set at shutdown, after which a waiting read would never be answered
 
@@ -120,7 +121,8 @@ func newReadConfirmer(c Config, r *raft.Raft, t peerLink, redirect func() string
 }
 
 // setVoters sets the nodes whose quorum confirms reads. It is called before the first read of a term, and before each
-// membership change takes effect. So this quorum is at most one change away from Raft's, and intersects it.
+// membership change takes effect. So the voters differ from Raft's by at most one change, and every quorum of them
+// intersects every quorum of Raft.
 func (f *readConfirmer) setVoters(voters []Peer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -175,9 +177,9 @@ func (f *readConfirmer) hasResigned() bool {
 	return f.raft.State() == raft.Leader && f.resignedTerm.Load() == f.raft.CurrentTerm()
 }
 
-// confirm queues s, to be answered with resOK when its reads may be served from the local state, or with an error. It
-// does not queue or answer s if the reads may be served at once (now is true) or are refused at once (refused is the
-// error reply).
+// confirm starts the leadership check for the reads of s. If the reads may be served at once, it returns now = true. If
+// they are refused at once, it returns the error reply in refused. Otherwise it queues s, which later gets resOK when
+// the reads may be served from the local state, or an error.
 func (f *readConfirmer) confirm(s pendingOp) (now bool, refused string) {
 	term, ok := f.leaderTerm()
 	if !ok && f.servesReadsAsNonLeader() {
@@ -243,7 +245,7 @@ func (f *readConfirmer) hasLease(now time.Time) bool {
 	return n >= f.peersNeeded
 }
 
-// revokeLease gives up the leases of term.
+// revokeLease stops this node from serving lease reads in term.
 func (f *readConfirmer) revokeLease(term uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -342,7 +344,8 @@ func (f *readConfirmer) sendHeartbeat(p *peerState) (reached bool) {
 	if idle {
 		return true
 	}
-	// For condition (2) of readConfirmer, the heartbeat counts as sent after this check.
+	// A heartbeat confirms only reads that arrived before it was sent (condition 2 in the comment of readConfirmer).
+	// The heartbeat counts as sent after this check of the term.
 	if now, ok := f.leaderTerm(); !ok || now != term {
 		f.leadershipLost(term)
 		return true
@@ -366,7 +369,7 @@ func (f *readConfirmer) sendHeartbeat(p *peerState) (reached bool) {
 	return resp.Success
 }
 
-// leadershipLost refuses the reads that wait for a confirmation in term.
+// onLeadershipLost refuses the reads that wait for a confirmation in term.
 func (f *readConfirmer) leadershipLost(term uint64) {
 	text := f.redirect()
 	f.mu.Lock()
@@ -416,7 +419,7 @@ func (f *readConfirmer) currentTerm() uint64 {
 	return f.term
 }
 
-// readyFor reports whether the barrier of term has been applied.
+// canServeReads reports whether the barrier of term has been applied, which reads in that term require.
 func (f *readConfirmer) readyFor(term uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -33,7 +33,7 @@ func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 			rng := rand.New(rand.NewPCG(1, 2))
 			acked := map[string]string{}
 			round := 0
-			// run extra rounds on a busy host, which acknowledges few writes
+			// Run extra rounds if few writes were acknowledged, as happens on a busy host.
 			for ; round < 4 || (len(acked) < 100 && round < 16); round++ {
 				for key, value := range k.writeUntilKilled(round, time.Duration(50+rng.IntN(200))*time.Millisecond,
 					tt.leader) {
@@ -118,7 +118,7 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 	t.Parallel()
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run("log "+log, func(t *testing.T) {
-			// The wal deletes only whole segments, so the entries must fill several.
+			// The WAL deletes only whole segments, so the entries must fill several segments.
 			k := startCluster(t, 3, func(c *Config) { c.Log, c.TrailingLogs, c.SegmentBytes = log, 10, 1<<20 }, nil)
 			padding := strings.Repeat("x", 40_000)
 			lead := k.leader()

@@ -25,11 +25,11 @@ type commandSpec struct {
 	name    string
 	arity   int // number of arguments including the name, as in Redis; -n means at least n
 	kind    opKind
-	barrier bool // runs alone, after everything before it has been answered
+	barrier bool // the command runs alone, after all earlier commands have been answered
 	parse   func(t commandTable, args [][]byte) (op, string)
-	// Handles a command that this node answers by itself, without Raft; nil for other commands.
+	// local handles a command that this node answers by itself, without Raft. It is nil for other commands.
 	local func(f *frontEnd, w *resp.Writer, cl *client, args [][]byte)
-	// if not nil, writes a successful result in a custom form
+	// writeReply, if not nil, writes a successful result instead of the default reply format.
 	writeReply func(w *resp.Writer, r *result)
 	txnControl bool // the command begins or ends a transaction
 
@@ -156,7 +156,7 @@ func parseSet(_ commandTable, args [][]byte) (op, string) {
 	return o, ""
 }
 
-// parseOnce parses ONCE session seq command...
+// parseOnce parses the command ONCE, whose arguments are a session id, a sequence number and a write command.
 func parseOnce(t commandTable, args [][]byte) (op, string) {
 	seq, err := strconv.ParseUint(string(args[2]), 10, 63)
 	if err != nil || seq == 0 {

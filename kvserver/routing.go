@@ -66,8 +66,8 @@ func countKeys(f *frontEnd, w *resp.Writer, _ *client, _ [][]byte) {
 	w.Number(int64(n))
 }
 
-// movedPrefix starts the reply of a node that knows the leader. The hash slot depends on the command's key, so withSlot
-// inserts it when the reply is written.
+// movedPrefix starts the redirect with which a node that is not the leader names the leader. The redirect's hash slot
+// depends on the command's key, so withSlot inserts it when the reply is written.
 const movedPrefix = "MOVED "
 
 // withSlot inserts the hash slot of o's first key into a MOVED reply. It returns other replies unchanged.

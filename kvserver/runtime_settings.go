@@ -51,7 +51,8 @@ func (s *codecState) setConfigured(codec string) error {
 	return s.updateActive()
 }
 
-// A Collector holds the GC settings. In a request, 0 leaves a setting unchanged.
+// A Collector holds the garbage collector's settings, for GET and POST /collector. In a request, 0 leaves a setting
+// unchanged.
 type Collector struct {
 	GOGC        int64 `json:"gogc"`         // GOGC; -1 disables the GC
 	MemoryBytes int64 `json:"memory_bytes"` // GOMEMLIMIT
@@ -76,7 +77,7 @@ func (s *server) setGCSettings(_ context.Context, in json.RawMessage) (any, erro
 	return okReply, nil
 }
 
-// setGCSettings applies the GC settings c, and makes them the ones to restore when a storm ends.
+// setGCSettings applies the GC settings c, and saves them as the settings to restore when the gcstorm fault ends.
 func (g *gcStorm) setGCSettings(c Collector) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

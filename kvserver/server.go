@@ -22,7 +22,7 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// Main is the program: kvserver --config FILE. It serves until ctx ends.
+// Main runs the command "kvserver --config FILE". It serves until ctx ends.
 func Main(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	fs := flag.NewFlagSet("kvserver", flag.ContinueOnError)
 	fs.SetOutput(stderr)
@@ -200,7 +200,7 @@ func (s *server) run(ctx context.Context) error {
 		"codec", s.c.Codec, "shards", s.c.Shards,
 		"after", time.Since(s.started).Round(time.Microsecond))
 	g, ctx := errgroup.WithContext(ctx)
-	// Clients are served a little longer than ctx lasts, so that their pending commands still get replies.
+	// The front end keeps running for a short time after ctx ends, so that pending commands still get replies.
 	service, endService := context.WithCancel(context.WithoutCancel(ctx))
 	defer endService()
 	for _, ln := range s.clients {
@@ -289,7 +289,7 @@ func (s *server) close() error {
 	var errs []error
 	s.lockFaults.close()
 	for _, ln := range s.clients {
-		ln.Close() // already closed after a normal shutdown
+		ln.Close() // after a normal shutdown the listener is already closed
 	}
 	if s.admin != nil {
 		s.admin.Close()

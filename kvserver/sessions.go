@@ -20,6 +20,7 @@ const (
 	maxSessionBytes = 64 << 20
 )
 
+// A session holds the sequence number and the result of a client's latest deduplicated write.
 type session struct {
 	id   string
 	seq  uint64
@@ -71,7 +72,8 @@ func (r *result) size() int {
 	return n
 }
 
-// once calls do, unless the session has already executed a write with this or a later sequence number.
+// executeOnce calls do and stores its result, unless the session has already executed a write with this or a later
+// sequence number.
 func (s *sessions) once(id []byte, seq uint64, do func() result) result {
 	e := s.byID[string(id)]
 	if e == nil {

@@ -57,7 +57,7 @@ func startSharded(t *testing.T, nodes, shards int, tune func(*Config)) *testClus
 	return k
 }
 
-// leaderOf waits for a node that leads a shard and can serve its reads.
+// waitForLeaderOf waits until a node is the leader of a shard and can serve its reads, and returns that node's index.
 func (k *testCluster) leaderOf(shard int) (node int) {
 	k.tb.Helper()
 	eventually(k.tb, fmt.Sprint("leader of shard ", shard), func() bool {
@@ -87,7 +87,8 @@ func keyInShard(shard, shards, i int) string {
 func TestShardedCluster(t *testing.T) {
 	t.Parallel()
 	const shards = 4
-	k := startSharded(t, 3, shards, func(c *Config) { // a leader must outlast a stall of the host
+	// use long timeouts, so that a stall of the host does not change the leaders
+	k := startSharded(t, 3, shards, func(c *Config) {
 		c.Heartbeat, c.Election, c.Lease = Duration(4*time.Second), Duration(4*time.Second), Duration(4*time.Second)
 	})
 	var at [shards]int

@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// Load shedding (Config.DropAbandoned, Config.MaxQueueWait). A command is shed only while it is in a queue, under the
-// queue's lock, so a shed write is certainly not applied.
+// This file implements load shedding (Config.DropAbandoned, Config.MaxQueueWait). A command is shed only while it is in
+// a queue, under the queue's lock, so a shed write is certainly not applied.
 
-// shedCounters counts the commands that one queue has shed.
+// shedCounters counts the commands that one queue has shed, either because the client had disconnected (abandoned) or
+// because they had waited too long (overdue).
 type shedCounters struct {
 	abandoned, overdue atomic.Uint64
 }
@@ -17,7 +18,7 @@ type shedCounters struct {
 // replyOverdue is the reply to a command that has waited longer than Config.MaxQueueWait.
 const replyOverdue = "UNAVAIL overloaded: the command waited too long in the queue (max_queue_wait)"
 
-// abandon marks the writes of a closed connection, so that the proposer drops those that are still queued.
+// markWritesAbandoned marks the writes of a closed connection, so that the proposer drops those that are still queued.
 func (cl *client) abandon() {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
@@ -26,7 +27,8 @@ func (cl *client) abandon() {
 	}
 }
 
-// shed refuses and removes the queued writes that are abandoned or overdue. The caller holds mu.
+// shed refuses and removes the queued writes whose client has disconnected, or that have waited longer than
+// Config.MaxQueueWait. The caller holds mu.
 func (p *proposer) shed(now time.Time) {
 	limit := time.Duration(p.limits.MaxQueueWait)
 	if limit == 0 && !p.limits.DropAbandoned {
@@ -49,8 +51,8 @@ func (p *proposer) shed(now time.Time) {
 	})
 }
 
-// shed refuses the overdue reads whose heartbeat has not been sent yet. A read whose heartbeat is in flight waits for
-// the network, not in a queue. The caller holds mu.
+// shed refuses the reads that have waited longer than Config.MaxQueueWait and whose heartbeat has not been sent yet. A
+// read whose heartbeat is in flight waits for the network, not in a queue. The caller holds mu.
 func (f *readConfirmer) shed(now time.Time) {
 	limit := time.Duration(f.c.MaxQueueWait)
 	if limit == 0 {
@@ -87,7 +89,8 @@ func (l *shedLog) report(s *server, now time.Time) {
 	}
 }
 
-// Defences counts what a node's defences have done.
+// Defences counts the actions of a node's protections against overload and slowness: load shedding and giving up
+// leadership.
 type Defences struct {
 	Abandoned uint64 `json:"abandoned"`  // writes dropped because the client had closed its connection
 	Overdue   uint64 `json:"overdue"`    // commands refused after max_queue_wait

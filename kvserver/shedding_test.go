@@ -56,7 +56,7 @@ func TestShedWritesAreNotApplied(t *testing.T) {
 			}, nil, func(s raft.LogStore) raft.LogStore { return delayedLog{s, &disk} })
 			s, c := k.nodes[0].s, k.dial(0)
 			heal := disk.hang(t)
-			// One pipeline: the first write is in flight and the others are queued.
+			// Send three writes in one pipeline. The first is proposed, and the other two stay queued.
 			c.conn.Write([]byte("SET a 1\r\nSET b 1\r\nSET c 1\r\n"))
 			eventually(t, "write in flight", func() bool {
 				return s.groups[0].writes.queueLength() == 2 || s.defences() != Defences{}
@@ -83,7 +83,7 @@ func TestOnlyQueuedReadsAreShed(t *testing.T) {
 	f := &readConfirmer{c: Config{MaxQueueWait: Duration(time.Second)}, sentSeq: 1}
 	now := time.Now()
 	var calls []*call
-	// the ages of an in-flight read, an overdue read and a new read
+	// The three ages are those of a read whose heartbeat is in flight, a read that has waited too long, and a new read.
 	for i, age := range []time.Duration{3 * time.Second, 2 * time.Second, 0} {
 		c := &call{res: make([]result, 1)}
 		calls = append(calls, c)

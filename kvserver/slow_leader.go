@@ -8,25 +8,30 @@ import (
 	"brownout/kvserver/internal/transport"
 )
 
-// The rule for Config.HandOver. It has no I/O; the [defender] feeds it one observation per round.
+// These constants tune the detection of a slow leader (Config.HandOver). The detection does no I/O: the
+// [leaderHealthMonitor] gives it one observation per round.
 //
 // A leader is compared with its followers at the same moment, never with a fixed limit, so a cluster whose nodes are
-// all slow keeps its leader. Each slow round adds one point of evidence, and each normal round removes two.
+// all slow keeps its leader. Each slow round adds one point to a score, and each normal round removes two.
 const (
 	slowFactor = 2.5                  // a slow leader is at least this many times slower than its followers
 	slowMargin = 5 * time.Millisecond // a slow leader is also slower by at least this much
+	// handOverScore is the score at which the leader counts as slow.
 
 	enoughEvidence = 8
-	probeEvidence  = 5 // From this much evidence on, followers must also pass a disk probe, and the CPUs are compared.
+	// From a disk score of probeScore on, the followers must also pass a disk probe. At a CPU score of probeScore, the
+	// CPU time of the leader and a follower is compared.
+	probeEvidence = 5
 
-	starvedStall           = 10 * time.Millisecond // a leader that stalls this long while it uses little CPU may be starved
-	linkProbeRetryInterval = time.Second           // pause after a link probe that found no better node
+	// a leader with such a stall and little CPU use may be starved of CPU
+	starvedStall           = 10 * time.Millisecond
+	linkProbeRetryInterval = time.Second // pause after a link probe that found no better node
 )
 
-// An observation is one round's view of the leader and its followers.
+// A healthObservation holds one round's measurements of the leader and its followers.
 type observation struct {
 	now     time.Time
-	elapsed time.Duration // since the last round
+	elapsed time.Duration // time since the last round
 	stall   time.Duration // longest scheduling delay of the leader in this round
 	cpu     time.Duration // CPU time per second that the leader used
 	own     transport.Health
@@ -37,19 +42,20 @@ type observation struct {
 
 // A slowLeaderFinding is the conclusion that another node would be a much better leader.
 type slowLeaderFinding struct {
-	cause      string         // disk, link or cpu
-	own, peers time.Duration  // latencies; for cpu, CPU time per second
+	cause      string         // what is slow: "disk", "link" or "cpu"
+	own, peers time.Duration  // the leader's and the followers' latency, or CPU time per second if the cause is "cpu"
 	successors []healthReport // the followers that could take over, best first
 }
 
-// A slowLeaderRule accumulates evidence that the leader is slow.
+// A slowLeaderDetector decides from successive observations whether the leader is much slower than its followers. It
+// keeps one score each for the disk, the network link and the CPU.
 type slowLeaderRule struct {
 	diskEvidence, linkEvidence, cpuEvidence int
-	appendMeters                            map[string]appendMeter // by node id; "" is the leader
+	appendMeters                            map[string]appendMeter // by node id; the key "" is the leader
 	probeLinkAt                             time.Time              // when the next link probe is due; zero while the leader's link is fast
 }
 
-// An appendMeter turns a node's counters into its current append latency.
+// An appendLatencyTracker derives a node's current log append latency from its cumulative counters.
 type appendMeter struct {
 	last transport.Health
 	mean time.Duration // mean append latency in the last round that completed an append
@@ -81,8 +87,8 @@ func (r *slowLeaderRule) nextProbe(now time.Time) transport.Probe {
 	return transport.NoProbe
 }
 
-// observe adds one round's observation, and reports whether the leader is slow. A finding with the cause cpu is only a
-// suspicion, which CPU probes must confirm.
+// observe adds one round's observation, and reports whether the leader is slow. A finding with the cause "cpu" is only
+// a suspicion, which the caller must confirm with CPU probes.
 func (r *slowLeaderRule) observe(o observation) (found slowLeaderFinding, ok bool) {
 	ownDisk, active := r.latency("", o.own)
 	disks := map[string]time.Duration{}
@@ -120,7 +126,8 @@ func (r *slowLeaderRule) observe(o observation) (found slowLeaderFinding, ok boo
 		r.probeLinkAt = time.Time{}
 	case o.probe == transport.ProbeLink:
 		peers := nthSmallest(o.reports, 1, func(p healthReport) time.Duration { return p.Probed })
-		points := min(max(int(o.elapsed/defenceInterval), 1), 3) // a slow link makes rounds longer
+		// a slow link makes rounds longer, so a long round counts up to three times
+		points := min(max(int(o.elapsed/defenceInterval), 1), 3)
 		if updateEvidence(&r.linkEvidence, points, ownLink, peers, o.stall) {
 			found = slowLeaderFinding{
 				"link", ownLink, peers,
@@ -147,8 +154,10 @@ func (r *slowLeaderRule) observe(o observation) (found slowLeaderFinding, ok boo
 	return found, len(found.successors) > 0
 }
 
-// updateEvidence updates the evidence and reports whether it is enough. A latency that the leader's own stall explains counts
-// neither way, because a busy process measures its disk and its link as slower than they are.
+// updateScore adds points to the score if the leader's latency (own) is much higher than the followers' (peers), and
+// lowers the score if it is not. It reports whether the score has reached handOverScore. A latency that the leader's
+// own scheduling stall explains leaves the score unchanged, because a busy process measures its disk and its link as
+// slower than they are.
 func updateEvidence(evidence *int, points int, own, peers, stall time.Duration) bool {
 	switch {
 	case !muchSlower(own, peers):
@@ -165,8 +174,8 @@ func muchSlower(own, other time.Duration) bool {
 	return own-other >= slowMargin && float64(own) >= slowFactor*float64(other)
 }
 
-// rankSuccessors returns the followers for which fit is true, best first. A node that has handed over before may still
-// be slow, so it comes after the others, and the most recent one comes last.
+// rankSuccessors returns the followers for which fit is true, best first. A node that has given up its leadership
+// before may still be slow, so such nodes come after the others, and the node that did so most recently comes last.
 func rankSuccessors(
 	reports []healthReport, disk func(healthReport) time.Duration, fit func(healthReport) bool,
 ) []healthReport {
@@ -181,7 +190,8 @@ func rankSuccessors(
 	return successors
 }
 
-// nthSmallest returns the nth smallest value, counted from 1; probeFailed if there are fewer reports.
+// nthSmallest returns the nth smallest value among the reports, counted from 1. It returns failedProbeLatency if there
+// are fewer than n reports.
 func nthSmallest(reports []healthReport, n int, value func(healthReport) time.Duration) time.Duration {
 	if n == 0 {
 		return 0

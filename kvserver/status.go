@@ -30,9 +30,9 @@ type Status struct {
 	Go         string        `json:"go"`
 }
 
-// A GroupStatus is a node's view of one Raft group.
+// A GroupStatus is the state of one Raft group, as this node knows it.
 type GroupStatus struct {
-	Role         string `json:"role"` // leader, follower, candidate, shutdown
+	Role         string `json:"role"` // "leader", "follower", "candidate" or "shutdown"
 	Term         uint64 `json:"term"`
 	Leader       string `json:"leader"`        // the leader's id; "" if unknown
 	LeaderClient string `json:"leader_client"` // the leader's client address
@@ -43,7 +43,7 @@ type GroupStatus struct {
 	Snapshot     uint64 `json:"snapshot"` // index of the last snapshot
 	Keys         int    `json:"keys"`
 	Won          int    `json:"won"`  // how often this process became leader
-	Lost         int    `json:"lost"` // how often it lost leadership
+	Lost         int    `json:"lost"` // how often this process lost its leadership
 }
 
 // A ShardStatus is a GroupStatus with the shard's slots.
@@ -77,7 +77,8 @@ func (s *server) status() Status {
 	return st
 }
 
-// stats returns Raft's statistics. A leader that has resigned is a follower, even if Raft is still blocked.
+// raftStats returns Raft's statistics. It reports a leader that has resigned as a follower, even if Raft is still
+// blocked and has not noticed.
 func (g *group) stats() map[string]string {
 	stats := g.raft.Stats()
 	if g.reads.hasResigned() {

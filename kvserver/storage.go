@@ -57,16 +57,17 @@ func openStorage(
 // A meteredLog measures the latency of log appends: encoding, write and fsync.
 type meteredLog struct {
 	raft.LogStore
-	beforeStore       func([]*raft.Log)      // if not nil, called with the entries before they are stored
-	shouldRetry       func([]*raft.Log) bool // if not nil, reports whether to repeat a failed append
-	tracer            *stages.Recorder
-	group             uint8  // the shard number, for trace records
-	term              uint64 // the last term that was traced; needs no lock, because Raft stores from one goroutine
+	beforeStore func([]*raft.Log)      // if not nil, called with the entries before they are stored
+	shouldRetry func([]*raft.Log) bool // if not nil, reports whether to repeat a failed append
+	tracer      *stages.Recorder
+	group       uint8 // the shard number, for trace records
+	// the last term that got a trace record; it needs no lock, because Raft stores from one goroutine
+	term              uint64
 	disk              logstore.DiskTimes
 	store, fsync      histogram
 	entries, bytes    atomic.Uint64
 	appends, appendNS atomic.Uint64
-	appendStart       atomic.Int64 // monotonic start time of the append in progress; 0 for none
+	appendStart       atomic.Int64 // monotonic start time in ns of the append in progress; 0 if there is none
 }
 
 // currentAppendAge returns how long the append in progress has run, or 0 if there is none.

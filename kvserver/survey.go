@@ -17,7 +17,7 @@ type healthReport struct {
 	rtt time.Duration // round-trip time, excluding the peer's processing time
 }
 
-// A surveyor asks peers for their health.
+// A healthPoller requests health reports from peers.
 type surveyor struct {
 	link       peerLink
 	mu         sync.Mutex
@@ -27,11 +27,12 @@ type surveyor struct {
 const (
 	maxUnanswered = 4
 	surveyTimeout = 2 * probeTimeout
-	surveyGrace   = 20 * time.Millisecond // how long to wait for the other peers once enough have answered
+	surveyGrace   = 20 * time.Millisecond // how long to wait for the other peers once enough have replied
 )
 
-// survey returns the reports of peers in the order of their arrival. It returns early once need peers have answered,
-// or can no longer do so. It skips a peer that has left earlier requests unanswered.
+// poll requests a health report from each peer, and returns the reports in the order of their arrival. It returns early
+// once the needed number of peers have replied, or can no longer do so. It skips a peer that has too many unanswered
+// requests.
 func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe transport.Probe) (reports []healthReport) {
 	type answer struct {
 		healthReport
@@ -44,7 +45,7 @@ func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe tra
 			continue
 		}
 		pending++
-		go func() { // ends with the transport's timeout
+		go func() { // this goroutine ends at the latest when the RPC times out
 			defer s.endRequest(p)
 			start := time.Now()
 			h, err := s.link.Health(raft.ServerAddress(p.Raft), probe)
