@@ -25,18 +25,18 @@ func TestSyscallSplitIntoFUSERequestsIsDelayedOnce(t *testing.T) {
 		do    func() error
 	}{
 		{"one write", Write, 1, func() error { _, err := unix.Pwrite(int(f.Fd()), big, 0); return err }},
-		{"one write of parts", Write, 1, func() error {
+		{"one vectored write", Write, 1, func() error {
 			_, err := unix.Pwritev(int(f.Fd()), [][]byte{big[:3*mib], big[:2*mib+5]}, 4096)
 			return err
 		}},
-		{"two writes, one behind the other", Write, 2, func() error {
+		{"two writes to adjacent ranges", Write, 2, func() error {
 			_, err := unix.Pwrite(int(f.Fd()), big[:2*mib], 0)
 			if err == nil {
 				_, err = unix.Pwrite(int(f.Fd()), big[:2*mib], 2*mib)
 			}
 			return err
 		}},
-		{"two that go on where the file is", Write, 2, func() error {
+		{"two writes at the current file offset", Write, 2, func() error {
 			_, err := unix.Write(int(f.Fd()), big[:mib+5])
 			if err == nil {
 				_, err = unix.Write(int(f.Fd()), big[:mib+5])

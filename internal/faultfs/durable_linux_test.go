@@ -108,16 +108,16 @@ func checkDurableCalls(t *testing.T, m *testMount) {
 		{"copy_file_range, fsync", "a/old=b/log", func(d crashDir) { copied(d, unix.Fsync) }},
 		{"O_TRUNC", lost, func(d crashDir) { d.withFile("a/old", rw|unix.O_TRUNC, none) }},
 		{"syncfs", kept, func(d crashDir) { d.withFile("a/old", rw, write); m.send(serverRequest{Syncfs: true}) }},
-		{"write, 15 s", lost, func(d crashDir) { d.withFile("a/old", rw, write); wait(15) }},
-		{"write, 35 s", kept, func(d crashDir) { d.withFile("a/old", rw, write); wait(35) }},
-		{"write, 20 s, write, 15 s", kept, func(d crashDir) {
+		{"write, then wait 15 s", lost, func(d crashDir) { d.withFile("a/old", rw, write); wait(15) }},
+		{"write, then wait 35 s", kept, func(d crashDir) { d.withFile("a/old", rw, write); wait(35) }},
+		{"write, wait 20 s, write again, wait 15 s", kept, func(d crashDir) {
 			d.withFile("a/old", rw, write)
 			wait(20)
 			d.withFile("a/old", rw, func(fd int) error { return writeFull(fd, []byte("later"), 2) })
 			wait(15)
 		}},
-		{"rename, 15 s", lost, func(d crashDir) { d.rename("a/old", "a/new"); wait(15) }},
-		{"rename, 30 s", renamed, func(d crashDir) { d.rename("a/old", "a/new"); wait(30) }},
+		{"rename, then wait 15 s", lost, func(d crashDir) { d.rename("a/old", "a/new"); wait(15) }},
+		{"rename, then wait 30 s", renamed, func(d crashDir) { d.rename("a/old", "a/new"); wait(30) }},
 		{"rename, fsync of an unchanged file", lost, func(d crashDir) { d.rename("a/old", "a/new"); d.sync("b/log") }},
 		{"rename, fsync of another file", renamed, func(d crashDir) { d.rename("a/old", "a/new"); d.write("b/log") }},
 		{"rename, chmod and fsync of another file", renamed, func(d crashDir) {
@@ -134,7 +134,7 @@ func checkDurableCalls(t *testing.T, m *testMount) {
 			d.rename("a/old", "a/new")
 			d.sync("b/log")
 		}},
-		{"rename, a probe", lost, func(d crashDir) { d.rename("a/old", "a/new"); probe(d) }},
+		{"rename, then fsync of a probe file", lost, func(d crashDir) { d.rename("a/old", "a/new"); probe(d) }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			d := newCrashDir(t, m, fmt.Sprint("t", i))
@@ -167,18 +167,18 @@ func TestStrictModelReportsNamesThatOnlyItRollsBack(t *testing.T) {
 			m.send(serverRequest{Wait: time.Hour})
 		}, "a/old", "a/new a/old", 0},
 		{"a recent rename", func(d crashDir) { d.rename("a/old", "a/new") }, "a/old", "", 2},
-		{"a file that came and went", func(d crashDir) {
+		{"a file that was created and removed", func(d crashDir) {
 			d.write("a/tmp")
 			d.remove("a/tmp")
 			d.write("b/log")
 		}, "a/old", "", 0},
 		{"syncfs", func(d crashDir) { d.write("a/new"); m.send(serverRequest{Syncfs: true}) }, "a/new a/old", "", 0},
-		{"into a new directory, the old one synced", func(d crashDir) {
+		{"move to a new directory, then sync the source directory", func(d crashDir) {
 			d.mkdir("c")
 			d.rename("a/old", "c/old")
 			d.sync("a")
 		}, "c/old=a/old", "", 0},
-		{"into a new directory, that one synced", func(d crashDir) {
+		{"move to a new directory, then sync that directory", func(d crashDir) {
 			d.mkdir("c")
 			d.rename("a/old", "c/old")
 			d.sync("c")
@@ -219,7 +219,7 @@ func TestTornWriteLeavesOtherBytesIntact(t *testing.T) {
 		{"nothing", func(*os.File) error { return nil }, old + fresh[:2048]},
 		{"truncate to 0", func(f *os.File) error { return f.Truncate(0) }, ""},
 		{"truncate into the synced bytes", func(f *os.File) error { return f.Truncate(1000) }, old[:1000]},
-		{"truncate into the write", func(f *os.File) error { return f.Truncate(5000) }, old + fresh[:904]},
+		{"truncate into the unsynced write", func(f *os.File) error { return f.Truncate(5000) }, old + fresh[:904]},
 		{"extend", func(f *os.File) error { return f.Truncate(9000) }, old + fresh[:2048] + zeros(9000-6144)},
 		{"fallocate", func(f *os.File) error {
 			return unix.Fallocate(int(f.Fd()), 0, 0, 9000)
@@ -228,7 +228,7 @@ func TestTornWriteLeavesOtherBytesIntact(t *testing.T) {
 			return errors.Join(f.Sync(), f.Truncate(9000))
 		}, old + fresh + zeros(9000-8192)},
 		{"syncfs", func(*os.File) error { m.send(serverRequest{Syncfs: true}); return nil }, old + fresh},
-		{"35 s", func(*os.File) error { m.send(serverRequest{Wait: 35 * time.Second}); return nil }, old + fresh},
+		{"wait 35 s", func(*os.File) error { m.send(serverRequest{Wait: 35 * time.Second}); return nil }, old + fresh},
 	} {
 		f := createFile(t, m.path(fmt.Sprint("f", i)))
 		err := errors.Join(errOnly(f.WriteString(old)), f.Sync(), errOnly(f.WriteString(fresh)), tt.do(f))

@@ -24,10 +24,10 @@ func TestRateLimitSpacesOperationsEvenly(t *testing.T) {
 		bytes int
 		want  time.Duration // time between two consecutive operations
 	}{
-		{"operations", Limit{Op: All, Ops: 100}, Fsync, 0, 10 * time.Millisecond},
+		{"limit on operations per second", Limit{Op: All, Ops: 100}, Fsync, 0, 10 * time.Millisecond},
 		{"bytes", Limit{Op: All, Bytes: 1 << 20}, Write, 1 << 18, 250 * time.Millisecond},
-		{"another class", Limit{Op: Read, Ops: 100}, Write, 10, 0},
-		{"what has no bytes", Limit{Op: All, Bytes: 1}, Fsync, 0, 0},
+		{"read limit does not slow writes", Limit{Op: Read, Ops: 100}, Write, 10, 0},
+		{"bandwidth limit does not slow fsyncs", Limit{Op: All, Bytes: 1}, Fsync, 0, 0},
 	} {
 		e := mustNewEngine(t, Rules{Limit: []Limit{tt.limit}}, nil)
 		for i := range 5 {

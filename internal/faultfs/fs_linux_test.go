@@ -283,7 +283,7 @@ func TestDelayRuleDelaysEachMatchingOperationOnce(t *testing.T) {
 		{"fsync", Fsync, Rename, func(i int) error { _, err := f.WriteAt(block, 0); return errors.Join(err, f.Sync()) }},
 		{"fsync of a directory", Fsync, Open, func(int) error { return d.Sync() }},
 		{"write", Write, Read, func(i int) error { _, err := f.WriteAt(block, int64(i)*4096); return err }},
-		{"read past the cache", Read, Write, func(int) error { _, err := cold.ReadAt(aligned, 0); return err }},
+		{"read with O_DIRECT", Read, Write, func(int) error { _, err := cold.ReadAt(aligned, 0); return err }},
 		{"open", Open, Read, func(int) error {
 			f, err := os.Open(m.path("f"))
 			if err == nil {

@@ -23,18 +23,18 @@ func TestDirectoryEntriesSurvivePowerLossByExt4OrPOSIXRules(t *testing.T) {
 		// The files that the default and the strict model must leave. Each case starts with a/old and b/.
 		ordered, synced []string
 	}{
-		{"a new file, synced itself", func(d crashDir) { d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},
-		{"and its directory", func(d crashDir) { d.write("a/new"); d.sync("a") }, []string{"a/new", "a/old"}, []string{"a/new", "a/old"}},
-		{"the directory before it", func(d crashDir) { d.sync("a"); d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},
-		{"another directory after it", func(d crashDir) { d.write("a/new"); d.sync("b") }, []string{"a/new", "a/old"}, []string{"a/old"}},
-		{"a file put in place of another", func(d crashDir) { d.write("a/tmp"); d.rename("a/tmp", "a/old"); d.write("b/x") }, []string{"a/old=a/tmp", "b/x"}, []string{"a/old"}},
+		{"new file is synced, but not its directory", func(d crashDir) { d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},
+		{"new file and its directory are synced", func(d crashDir) { d.write("a/new"); d.sync("a") }, []string{"a/new", "a/old"}, []string{"a/new", "a/old"}},
+		{"directory is synced before the file is created", func(d crashDir) { d.sync("a"); d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},
+		{"unrelated directory is synced after the file is created", func(d crashDir) { d.write("a/new"); d.sync("b") }, []string{"a/new", "a/old"}, []string{"a/old"}},
+		{"rename over an existing file", func(d crashDir) { d.write("a/tmp"); d.rename("a/tmp", "a/old"); d.write("b/x") }, []string{"a/old=a/tmp", "b/x"}, []string{"a/old"}},
 		{"and its directory synced", func(d crashDir) { d.write("a/tmp"); d.rename("a/tmp", "a/old"); d.sync("a") }, []string{"a/old=a/tmp"}, []string{"a/old=a/tmp"}},
-		{"a removal", func(d crashDir) { d.remove("a/old"); d.write("b/x") }, []string{"b/x"}, []string{"a/old"}},
+		{"file is removed without a directory sync", func(d crashDir) { d.remove("a/old"); d.write("b/x") }, []string{"b/x"}, []string{"a/old"}},
 		{"and its directory synced", func(d crashDir) { d.remove("a/old"); d.sync("a") }, nil, nil},
-		{"to another directory, the new one synced", func(d crashDir) { d.rename("a/old", "b/old"); d.sync("b") }, []string{"b/old=a/old"}, []string{"b/old=a/old"}},
-		{"to another directory, the old one synced", func(d crashDir) { d.rename("a/old", "b/old"); d.sync("a") }, []string{"b/old=a/old"}, []string{"b/old=a/old"}},
-		{"in a new directory that is synced, but not the one above", func(d crashDir) { d.mkdir("c"); d.write("c/x"); d.sync("c") }, []string{"a/old", "c/x"}, []string{"a/old"}},
-		{"in a directory renamed since", func(d crashDir) { d.write("a/new"); d.rename("a", "c"); d.sync("") }, []string{"c/new=a/new", "c/old=a/old"}, []string{"c/old=a/old"}},
+		{"move, then sync the destination directory", func(d crashDir) { d.rename("a/old", "b/old"); d.sync("b") }, []string{"b/old=a/old"}, []string{"b/old=a/old"}},
+		{"move, then sync the source directory", func(d crashDir) { d.rename("a/old", "b/old"); d.sync("a") }, []string{"b/old=a/old"}, []string{"b/old=a/old"}},
+		{"file in a new synced directory whose parent is not synced", func(d crashDir) { d.mkdir("c"); d.write("c/x"); d.sync("c") }, []string{"a/old", "c/x"}, []string{"a/old"}},
+		{"file is created, then its directory is renamed", func(d crashDir) { d.write("a/new"); d.rename("a", "c"); d.sync("") }, []string{"c/new=a/new", "c/old=a/old"}, []string{"c/old=a/old"}},
 	} {
 		for _, strict := range []bool{false, true} {
 			t.Run(fmt.Sprint(tt.name, ", strict ", strict), func(t *testing.T) {

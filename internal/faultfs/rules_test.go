@@ -19,14 +19,14 @@ func TestEngineChoosesTheDelayForEachOperationType(t *testing.T) {
 		want  map[Op]time.Duration
 	}{
 		{"no rules", `{}`, map[Op]time.Duration{}},
-		{"one class", `{"delay":{"fsync":[{"add_ns":5000000}]}}`, map[Op]time.Duration{Fsync: 5 * ms}},
-		{"all classes", `{"delay":{"all":[{"add_ns":1000000}]}}`, map[Op]time.Duration{Read: ms, Write: ms, Fsync: ms, Open: ms, Rename: ms, Meta: ms}},
+		{"delay for fsync only", `{"delay":{"fsync":[{"add_ns":5000000}]}}`, map[Op]time.Duration{Fsync: 5 * ms}},
+		{"delay for all operations", `{"delay":{"all":[{"add_ns":1000000}]}}`, map[Op]time.Duration{Read: ms, Write: ms, Fsync: ms, Open: ms, Rename: ms, Meta: ms}},
 		{
-			"a class of its own beside all",
+			"specific delay overrides the delay for all operations",
 			`{"delay":{"all":[{"add_ns":1000000}],"read":[{"add_ns":0}],"write":[{"add_ns":3000000}]}}`,
 			map[Op]time.Duration{Write: 3 * ms, Fsync: ms, Open: ms, Rename: ms, Meta: ms},
 		},
-		{"constant by name", `{"delay":{"rename":[{"add_ns":1000000,"dist":"constant"}]}}`, map[Op]time.Duration{Rename: ms}},
+		{"explicit constant distribution", `{"delay":{"rename":[{"add_ns":1000000,"dist":"constant"}]}}`, map[Op]time.Duration{Rename: ms}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var r Rules
@@ -53,19 +53,19 @@ func TestValidateRejectsInvalidDelayRules(t *testing.T) {
 		want  []string // substrings that the error must contain
 	}{
 		{"nothing", Rules{}, nil},
-		{"the longest", Rules{Delay: map[Op][]Delay{All: {{Add: MaxDelay}}}}, nil},
+		{"maximum delay", Rules{Delay: map[Op][]Delay{All: {{Add: MaxDelay}}}}, nil},
 		{
-			"a class that is none",
+			"unknown operation class",
 			Rules{Delay: map[Op][]Delay{"sync": {{}}}},
 			[]string{`delay "sync": unknown operation class; use one of [read write fsync open rename meta] or all`},
 		},
 		{
-			"out of range, everything at once",
+			"several values out of range",
 			Rules{Delay: map[Op][]Delay{Read: {{Add: -1}}, Write: {{Add: time.Hour}}, Open: {{Jitter: time.Hour}}}},
 			[]string{"delay open: jitter 1h0m0s is not in 0s..1m0s", "delay read: add -1ns", "delay write: add 1h0m0s"},
 		},
 		{
-			"a distribution that is none",
+			"unknown distribution",
 			Rules{Delay: map[Op][]Delay{Read: {{Dist: "cauchy"}}}},
 			[]string{`"cauchy" is not constant, uniform, normal or pareto`},
 		},
