@@ -16,6 +16,6 @@ func (o *Op) Aborted() bool {
 	return strings.HasPrefix(o.Error, abortText) && o.Outcome != Unknown
 }
 
-// Served reports whether the store handled the operation normally: it either succeeded or was aborted because of a
-// conflict.
+// Served reports whether the store handled the operation normally: the operation either succeeded or was aborted
+// because of a conflict.
 func (o *Op) Served() bool { return o.Outcome == OK || o.Aborted() }

@@ -23,7 +23,7 @@ type lineBlock struct {
 
 	decodeErr  error    // the error from decoding the line after the last operation in ops
 	readErr    error    // the error from reading the input after this block
-	valueSlots []string // reused storage for the value pointers in ops, if strings are borrowed
+	valueSlots []string // reused storage for the strings that the value pointers in ops point to
 	done       chan struct{}
 }
 
@@ -76,7 +76,7 @@ func decodeBlocks(r io.Reader, borrow bool) iter.Seq[*lineBlock] {
 	}
 }
 
-// A splitter cuts a file into blocks of whole lines.
+// A blockSplitter cuts a file into blocks of whole lines.
 type splitter struct {
 	r    io.Reader
 	rest []byte // the incomplete line at the end of the previous read
@@ -139,7 +139,8 @@ func (b *lineBlock) decode(d *decoder) {
 			continue
 		}
 		b.ops = append(b.ops, Op{})
-		// unsafe.String is safe here: the decoder copies every string that it keeps, unless strings are borrowed.
+		// unsafe.String is safe here: the decoder copies every string that it keeps, unless the caller has asked for
+		// strings that point into the block.
 		if err := d.decodeInto(&b.ops[len(b.ops)-1], unsafe.String(&line[0], len(line))); err != nil {
 			b.ops = b.ops[:len(b.ops)-1]
 			b.decodeErr = annotateTruncation(err, line, !whole)

@@ -15,8 +15,9 @@ const (
 
 	ClientExited  ClientFailure = "the client program exited"
 	ClientGarbled ClientFailure = "the client program replied" // the reply violated the client program's protocol
-	ClientSilent  ClientFailure = "the client program did not reply"
-	// for a client program that chooses the node itself
+	// ClientSilent means that an external client program did not reply in time.
+	ClientSilent ClientFailure = "the client program did not reply"
+	// ClientLate is like ClientSilent, for a client program that chooses the node itself.
 	ClientLate      ClientFailure = "no answer from the client program"
 	ClientUnstarted ClientFailure = "start the client program"
 	ReplyUnreadable ClientFailure = "brownout cannot represent the reply"
@@ -46,8 +47,8 @@ func ClientFailureOf(opError string) ClientFailure {
 // ClientFailure returns the client failure that ended the operation.
 func (o *Op) ClientFailure() ClientFailure { return ClientFailureOf(o.Error) }
 
-// Certain reports whether the client is certainly at fault, regardless of the store's behaviour. A client that is only
-// silent or late may be waiting for the store.
+// Certain reports whether the client is certainly at fault, regardless of the store's behaviour. A client that has only
+// failed to reply in time may be waiting for the store.
 func (f ClientFailure) Certain() bool {
 	return f == ClientExited || f == ClientGarbled || f == ReplyUnreadable
 }

@@ -17,9 +17,9 @@ func Decode(line []byte) (Op, error) {
 	return d.parse(string(line))
 }
 
-// DecodeCore parses one of the operations that a run's result lists for a consistency violation. In addition to what
-// [Decode] accepts, it accepts the initial state (a write by client -1) and a rejected cas without the value that it
-// found.
+// DecodeCore parses one of the operations that a run's result lists as evidence of a consistency violation. In addition
+// to what [Decode] accepts, it accepts the initial state (a write by client -1) and a rejected compare-and-swap without
+// the value that it found.
 func DecodeCore(line []byte) (Op, error) {
 	d := decoder{lenient: true}
 	return d.parse(string(line))
@@ -60,7 +60,7 @@ var fieldPrefixes = func() (heads []string) {
 	return heads
 }()
 
-// A decoder parses flat JSON objects.
+// A lineDecoder parses lines of history.jsonl, each of which is a flat JSON object.
 type decoder struct {
 	in      string
 	pos     int
@@ -133,7 +133,7 @@ func (d *decoder) matchCanonicalField(next int) int {
 	return -1
 }
 
-// fieldName reads a field's name with the comma before it and the colon after it, and returns the field's index.
+// readFieldName reads a field's name with the comma before it and the colon after it, and returns the field's index.
 func (d *decoder) fieldName(first bool) (int, error) {
 	if !first {
 		if err := d.expectByte(','); err != nil {
@@ -151,7 +151,7 @@ func (d *decoder) fieldName(first bool) (int, error) {
 	return i, d.expectByte(':')
 }
 
-// field reads the value of one field into op.
+// readFieldValue reads the value of one field into op.
 func (d *decoder) field(op *Op, bit int) (err error) {
 	var w string
 	switch bit {
@@ -201,7 +201,7 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 		op.Resent = resent
 		d.pos += int(in.InputOffset())
 	case fieldData:
-		var data Data // decoding into op would move every operation to the heap
+		var data Data // decoding directly into op.Data would move every operation to the heap
 		in := json.NewDecoder(strings.NewReader(d.in[d.pos:]))
 		err = in.Decode(&data)
 		op.Data = data
@@ -210,7 +210,7 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 	return err
 }
 
-// intern returns the constant that equals w, or a copy of w.
+// internConstant returns the element of known that equals w, or else a copy of w.
 func intern[T ~string](known []T, w string) T {
 	if i := slices.Index(known, T(w)); i >= 0 {
 		return known[i]
@@ -308,8 +308,8 @@ func (d *decoder) readString() (string, error) {
 	return "", d.unexpected("the end of the string")
 }
 
-// hasUnpairedSurrogate reports whether raw has a \u escape of an unpaired surrogate. All of those decode to U+FFFD, so
-// different strings would compare equal.
+// hasUnpairedSurrogate reports whether raw has a \u escape of an unpaired surrogate. All such escapes decode to U+FFFD,
+// so different strings would compare equal.
 func hasUnpairedSurrogate(raw string) bool {
 	at := func(i int) rune {
 		if i+6 > len(raw) || raw[i] != '\\' || raw[i+1] != 'u' {
@@ -333,6 +333,7 @@ func hasUnpairedSurrogate(raw string) bool {
 	return false
 }
 
+// consumeLiteral skips the literal w, such as null or true, and reports whether it was next in the input.
 func (d *decoder) acceptWord(w string) bool {
 	d.skipSpace()
 	if strings.HasPrefix(d.in[d.pos:], w) {

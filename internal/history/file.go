@@ -9,9 +9,9 @@ import (
 	"io/fs"
 )
 
-// Scan streams a history, as JSON lines or as a spool, from the first of the named files that exists, and returns that
-// file's name. take must not retain the operation or any of its strings. Errors name the file and, for JSON, the line.
-// They match [fs.ErrNotExist] if no file exists.
+// Scan calls take for each operation of a history file, and returns the file's name. It reads the first of the named
+// files that exists, which may hold JSON lines or the binary spool format. take must not retain the operation or any of
+// its strings. Errors name the file and, for JSON, the line. They match [fs.ErrNotExist] if no file exists.
 func Scan(fsys fs.FS, take func(*Op), names ...string) (from string, err error) {
 	return scan(fsys, true, take, names)
 }
@@ -41,8 +41,8 @@ func scan(fsys fs.FS, borrow bool, take func(*Op), names []string) (from string,
 	return "", missing
 }
 
-// EachInFile calls take for each operation of a file of JSON lines or a spool. take may keep a copy of the operation.
-// Errors name the file, and the line if there is one.
+// EachInFile calls take for each operation of a history file, in JSON lines or the binary spool format. take may keep a
+// copy of the operation. Errors name the file, and the line if there is one.
 func EachInFile(fsys fs.FS, name string, take func(*Op)) error {
 	_, err := eachInFile(fsys, name, false, take)
 	return err
@@ -73,14 +73,14 @@ func eachInFile(fsys fs.FS, name string, borrow bool, take func(*Op)) (places Pl
 	return places, nil
 }
 
-// ReadAll reads a history in either format.
+// ReadAll reads a history in JSON lines or the binary spool format.
 func ReadAll(r io.Reader) ([]Op, error) {
 	ops, _, err := ReadAny(bufio.NewReader(r), 0)
 	return ops, err
 }
 
-// ReadAny reads a history as JSON lines or as a spool; pass 0 if the size is unknown. A truncated spool is an error.
-// Blank lines are skipped.
+// ReadAny reads a history in JSON lines or the binary spool format. size is the length of the input in bytes, or 0 if
+// it is unknown. A truncated spool is an error. Blank lines are skipped.
 func ReadAny(in *bufio.Reader, size int64) ([]Op, Places, error) {
 	var p opCollector
 	if head, err := in.Peek(len(spoolMagic)); err != nil && err != io.EOF {
@@ -109,7 +109,8 @@ func readEach(in *bufio.Reader, size int64, borrow bool, take func(*Op)) (Places
 	if !IsSpool(head) {
 		return eachJSONLine(in, borrow, take)
 	}
-	var all bytes.Buffer // a spool takes only about 18 bytes per operation, so read all of it
+	// The binary format takes only about 18 bytes per operation, so read the whole file into memory.
+	var all bytes.Buffer
 	all.Grow(int(min(size, maxPreallocatedBytes)) + bytes.MinRead)
 	if _, err := all.ReadFrom(in); err != nil {
 		return nil, err
@@ -117,8 +118,8 @@ func readEach(in *bufio.Reader, size int64, borrow bool, take func(*Op)) (Places
 	return nil, eachSpooled(bytes.NewReader(all.Bytes()), int64(all.Len()), take)
 }
 
-// eachSpooled calls take for each operation of a spool. It decodes in a separate goroutine, because decoding costs
-// about as much as take.
+// eachInSpool calls take for each operation of a history in the binary spool format. It decodes in a separate
+// goroutine, because decoding costs about as much as take.
 func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
 	end := make([]byte, len(endMark))
 	if n, err := r.ReadAt(end, max(size-int64(len(end)), 0)); n < len(end) && err != io.EOF {
@@ -159,8 +160,8 @@ func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
 	return failed
 }
 
-// maxPreallocatedBytes limits the buffer that is allocated before a spool is read, because a file's reported size may
-// exceed its real size.
+// maxPreallocatedBytes limits the buffer that is allocated before a binary history is read, because a file's reported
+// size may exceed its real size.
 const maxPreallocatedBytes = 1 << 30
 
 // maxPreallocatedOps limits the capacity that is allocated before any operation is read, because a file's reported size
@@ -169,7 +170,7 @@ const maxPreallocatedOps = 1 << 24
 
 // estimateOpCount estimates the number of operations in size bytes from the length of the first lines.
 func estimateOpCount(in *bufio.Reader, size int64) int {
-	head, _ := in.Peek(in.Size()) // a read error recurs when the file is decoded
+	head, _ := in.Peek(in.Size()) // a read error is reported later, when the file is decoded
 	lines := bytes.Count(head, []byte("\n"))
 	if lines == 0 {
 		return 0

@@ -115,7 +115,7 @@ func (w *Writer) Write(op *Op) error {
 // Flush writes the buffered operations to the underlying writer.
 func (w *Writer) Flush() error { return w.w.Flush() }
 
-// annotateTruncation adds to err that the file is truncated, if the line lacks both its newline and its closing brace.
+// annotateTruncation wraps err to report a truncated file, if the line lacks both its newline and its closing brace.
 func annotateTruncation(err error, text []byte, torn bool) error {
 	if torn && !bytes.HasSuffix(bytes.TrimSpace(text), []byte("}")) {
 		return fmt.Errorf("the file is truncated in this line: %w", err)
@@ -150,7 +150,7 @@ func eachJSONLine(r io.Reader, borrow bool, take func(*Op)) (Places, error) {
 	return places, nil
 }
 
-// Places map operations to line numbers in a file that may have blank lines.
+// Places maps the index of an operation to its line number, in a file that may have blank lines.
 type Places []lineShift
 
 // A lineShift records the total number of blank lines before the operation with index op. The count also applies to the
@@ -167,8 +167,8 @@ func (p Places) Line(i int) int {
 }
 
 // An opCollector collects an unknown number of operations in chunks. A single growing slice would be copied repeatedly,
-// hundreds of megabytes at a time, and the garbage collector would use as much CPU time again while it waits for each
-// copy to finish.
+// hundreds of megabytes at a time. The garbage collector would double that CPU time, because it spins until each copy
+// has finished.
 type opCollector struct{ chunks [][]Op }
 
 func (p *opCollector) add(op *Op) {
@@ -197,7 +197,7 @@ func (p *opCollector) ops() []Op {
 	return all
 }
 
-// A Line is one line of a file. Text is valid until the next one is read.
+// A Line is one line of a file. Text is valid until the next line is read.
 type Line struct {
 	Number int // the line number, counted from 1
 	Text   []byte

@@ -2,13 +2,13 @@ package history
 
 import "slices"
 
-// These are the operations of stores with revisions. docs/write/workloads.md describes their payloads.
+// These are the operations of stores with revisions, such as etcd. docs/write/workloads.md describes their payloads.
 const (
 	Range    Kind = "range"    // reads the keys from Op.Key up to payload.Query.End
 	Txn      Kind = "txn"      // writes several keys in one revision
 	Compact  Kind = "compact"  // discards the history before the current revision
 	Revision Kind = "revision" // returns the current revision
-	Watch    Kind = "watch"    // opens the client's watch of a key prefix, in place of any earlier one
+	Watch    Kind = "watch"    // opens the client's watch of a key prefix, and replaces its earlier watch
 	Poll     Kind = "poll"     // takes the next response from the client's watch
 )
 
@@ -20,19 +20,20 @@ const (
 	Inspect Kind = "inspect" // reads the lock linearizably; the reply is a payload.Inspection
 )
 
-// Operations of the stream workload.
+// These are the operations of the stream workload.
 const (
 	Publish Kind = "publish" // appends the request's value; the reply is a payload.Message without its value
 	Consume Kind = "consume" // the request is a payload.Fetch, and the reply a payload.Batch
 )
 
-// Operations of the txn workload. The request is a payload.Transaction, and the reply a payload.Committed.
+// These are the operations of the txn workload. The request is a payload.Transaction, and the reply is a
+// payload.Committed.
 const (
 	Transact Kind = "transact" // a transaction with at least one append
 	Query    Kind = "query"    // a read-only transaction
 )
 
-// Operations of the queue workload.
+// These are the operations of the queue workload.
 const (
 	Enqueue Kind = "enqueue" // adds the request's value, and succeeds when the store confirms it
 	Dequeue Kind = "dequeue" // the request is a payload.Pull, and the reply a payload.Pulled
@@ -53,12 +54,12 @@ type KindRow struct {
 	Kind      Kind
 	Workloads []string
 	Read      bool // the operation changes nothing in the store
-	// Background operations are not scheduled. Expectations can name them, but "all", the throughput and the diagnosis
-	// do not count them.
+	// Background is set for operations that are not part of the scheduled load. An expectation can select them by name,
+	// but they do not count towards "all" operations, the throughput or the diagnosis.
 	Background bool
 }
 
-// Kinds has a row for each operation that brownout generates or derives.
+// Kinds describes each kind of operation that brownout generates, or derives from a history.
 var Kinds = []KindRow{
 	{Kind: Get, Workloads: []string{"kv", "watch"}, Read: true},
 	{Kind: Put, Workloads: []string{"kv", "watch"}},
@@ -87,7 +88,7 @@ var Kinds = []KindRow{
 	{Kind: Redelivery, Workloads: []string{"queue"}, Background: true},
 }
 
-// Row returns the kind's row of [Kinds], or the zero row.
+// Row returns the description of k from [Kinds], or the zero value if k is unknown.
 func (k Kind) Row() KindRow {
 	for i := range Kinds {
 		if Kinds[i].Kind == k {
@@ -100,5 +101,5 @@ func (k Kind) Row() KindRow {
 // IsRead reports whether an operation of kind k changes nothing in the store.
 func (k Kind) IsRead() bool { return k.Row().Read }
 
-// In reports whether a workload has operations of kind k.
+// In reports whether the named workload has operations of kind k.
 func (k Kind) In(workload string) bool { return slices.Contains(k.Row().Workloads, workload) }

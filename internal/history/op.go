@@ -9,8 +9,8 @@ type Outcome string
 // These outcomes correspond to Jepsen's ok, fail and info.
 const (
 	OK      Outcome = "ok"
-	Fail    Outcome = "fail"    // certainly did not happen
-	Unknown Outcome = "unknown" // may have happened, or may happen later
+	Fail    Outcome = "fail"    // the operation certainly did not take effect
+	Unknown Outcome = "unknown" // the operation may have taken effect, or may take effect later
 )
 
 // A Kind is the type of an operation.
@@ -25,14 +25,14 @@ const (
 	Delete Kind = "delete" // writes the unique tombstone Value, or removes the key if Value is nil
 )
 
-// KeyValue reports whether k is one of the kinds above. Operations of other kinds have [Op.Data].
+// KeyValue reports whether k is get, put, cas, append or delete. Operations of other kinds have [Op.Data].
 func (k Kind) KeyValue() bool { return k == Get || k == Put || k == CAS || k == Append || k == Delete }
 
-// These are the kinds of a load tool's operations.
+// These are the kinds of operations that are imported from the output of an external load tool.
 const (
 	ToolRequest Kind = "request"
-	// IntervalMean stands for one request of an interval summary. Its latency is the interval's mean, and its
-	// client is the interval's number.
+	// IntervalMean stands for one request of a time interval for which the tool reports only a summary. Its latency is
+	// the interval's mean, and its client is the interval's number.
 	IntervalMean Kind = "interval_mean"
 )
 
@@ -49,7 +49,8 @@ type Op struct {
 	Expect  *string // the value that a cas expects; nil means absent
 	Result  *string // the value that a successful get or cas found; nil means absent
 	Swapped bool    // set if a cas with outcome OK replaced the value
-	// set if a cas with outcome OK neither swapped nor returned the value found; only in other tools' histories
+	// Blind is set for a rejected cas (outcome OK, not swapped) that did not return the value that it found. This
+	// occurs only in other tools' histories.
 	Blind   bool
 	Outcome Outcome
 	Due     int64  // scheduled send time; latency counts from here
@@ -83,20 +84,20 @@ func (o *Op) FirstAnswer() int64 {
 const (
 	Preload = "preload" // writes before the start of the run, whose times may be negative
 	Final   = "final"   // reads after healing
-	Audit   = "audit"   // reads of a key before its first write after a crash or a failover
+	Audit   = "audit"   // reads that check a key after a crash or failover, before it is written again
 
 	// Background marks the operations of stateful clients, such as watchers. Such a client keeps its number after an
 	// unknown outcome.
 	Background = "background"
 )
 
-// BackgroundIDs is the base of the IDs of background operations, which are all greater.
+// BackgroundIDs is the offset that is added to the IDs of operations in the phase [Background].
 const BackgroundIDs = 100_000_000_000
 
-// AuditIDs is the base of the IDs of audit reads, which are all greater.
+// AuditIDs is the offset that is added to the IDs of the reads that check keys after a crash or failover.
 const AuditIDs = 200_000_000_000
 
-// Preloaded is the ID of the preload write of the first key.
+// Preloaded is the ID of the first of the writes that fill the store before the run starts.
 const Preloaded = 500_000_000_000
 
 // Again is added to an operation's ID for each retry: the second retry of operation 17 is operation 2000000000017. Each

@@ -59,7 +59,7 @@ func TestDamageAnywhereInAValueIsDetected(t *testing.T) {
 			}
 		}
 	}
-	// A torn write: the head of one value and the tail of another.
+	// Simulate a torn write, which leaves the start of one value and the end of another.
 	p := Padding{200, 1}
 	if torn := p.Pad("v17")[:100] + p.Pad("v18")[100:]; !strings.Contains(p.Short(torn), "~") {
 		t.Errorf("a torn value passes as %q", p.Short(torn))

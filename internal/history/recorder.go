@@ -22,14 +22,14 @@ type Recorder struct {
 	err     error // the first write error, which every later flush returns
 }
 
-// NewRecorder returns a recorder that writes a spool to w.
+// NewRecorder returns a recorder that writes to w in the binary spool format (history.bin).
 func NewRecorder(w io.Writer) *Recorder { return &Recorder{w: w} }
 
-// chunkSize is small because each of up to 10 000 clients holds a chunk.
+// chunkSize is the size in bytes of a log's buffers. It is small because each of up to 10 000 clients holds one.
 const chunkSize = 1 << 10
 
-// A chunk is a buffer that one goroutine fills while another reads it. The bytes below n are never written again, and n
-// never decreases.
+// A logChunk is a buffer that one goroutine fills while another reads it. The bytes below n are never written again,
+// and n never decreases.
 type chunk struct {
 	data []byte
 	n    atomic.Int64
@@ -44,7 +44,7 @@ type Log struct {
 	tail    *chunk // the chunk being filled; used only by the goroutine that owns the log
 
 	head    *chunk // the oldest chunk that is not fully flushed; used only by Flush
-	flushed int64  // bytes of head that were flushed
+	flushed int64  // number of bytes of the head chunk that were flushed
 }
 
 // Log returns a new log.
@@ -71,7 +71,7 @@ func (l *Log) Add(op *Op) {
 	l.tail.n.Store(n + int64(len(l.scratch)))
 }
 
-// Flush writes the buffered records. An error is permanent; the spool is then valid up to its last whole block.
+// Flush writes the buffered records. An error is permanent; the file is then valid up to its last whole block.
 func (r *Recorder) Flush() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,14 +98,14 @@ func (r *Recorder) Flush() error {
 	return r.err
 }
 
-// endMark is the empty block that ends a complete spool. It holds no records, so decoding skips it.
+// endMark is the empty block that ends a complete binary history. It holds no records, so decoding skips it.
 var endMark = func() []byte {
 	b := []byte{0, 0}
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }()
 
-// End flushes and writes the end marker. A spool without it counts as truncated, even if its last block is whole: a
-// read may have observed a write that is missing.
+// End flushes and writes the end marker. A file without the marker counts as truncated, even if its last block is
+// whole, because a recorded read may have observed a write that is missing from the file.
 func (r *Recorder) End() error {
 	if err := r.Flush(); err != nil {
 		return err
@@ -120,14 +120,14 @@ func (r *Recorder) End() error {
 	return r.err
 }
 
-// Bytes returns the size of the spool so far.
+// Bytes returns the number of bytes written so far.
 func (r *Recorder) Bytes() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.bytes
 }
 
-// drain appends the log's unflushed records to b as spool blocks.
+// appendUnflushed appends the log's unflushed records to b, as checksummed blocks of the spool format.
 func (l *Log) drain(b []byte) []byte {
 	for {
 		next := l.head.next.Load() // load next before n, because n is final once a next chunk exists

@@ -41,7 +41,8 @@ func (op *Op) checkEnums() error {
 func (op *Op) checkTimes() error {
 	switch {
 	case op.Call < 0 && op.Phase != Preload:
-		// Due may be negative, because an operation that is due before the start is called at the start
+		// Due is not checked: it may be negative, because an operation that is due before the start is called at the
+		// start.
 		return fmt.Errorf("call_ns %d is negative", op.Call)
 	case op.Return < op.Call:
 		return fmt.Errorf("return_ns %d before call_ns %d", op.Return, op.Call)

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// spoolRoundTrip writes an operation to a spool and reads it back.
+// spoolRoundTrip writes an operation in the binary spool format and reads it back.
 func spoolRoundTrip(t testing.TB, op *Op) (Op, error) {
 	var out bytes.Buffer
 	r := NewRecorder(&out)

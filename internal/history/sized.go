@@ -5,15 +5,17 @@ import (
 	"strings"
 )
 
-// sizeMark separates a token from the size that it is padded to, as in v17s4096. The size is part of the value, so a
-// reader can check the padding without knowing when the value was written.
+// sizeMark separates a value's token from the size in bytes to which it is padded: v17s4096 is the token v17, padded to
+// 4096 bytes. The size is part of the value, so a reader can check the padding without knowing when the value was
+// written.
 const sizeMark = 's'
 
-// maxPaddedSize bounds the size that a token can name. A damaged value must not cause a huge allocation.
+// maxPaddedSize bounds the size in bytes that a token such as v17s4096 can specify. A damaged value must not cause a
+// huge allocation.
 const maxPaddedSize = 16 << 20
 
-// Sized appends size to the token of a put or cas, for a value whose size differs from the load's default. Other tokens
-// are returned unchanged.
+// Sized appends size to the token of a put or cas, so that v17 becomes v17s4096. It is for a value whose size differs
+// from the load's default. Other tokens are returned unchanged.
 func Sized(kind Kind, token string, size int) string {
 	if (kind != Put && kind != CAS) || token == "" {
 		return token

@@ -23,8 +23,8 @@ type spillBuffer struct {
 	readErr      atomic.Pointer[error]
 }
 
-// An extent locates n stored bytes. If at is not negative, it is an offset in the file. Otherwise ^at is an index into
-// spillBuffer.memory.
+// An extent locates n bytes in a spillBuffer. If at is not negative, it is an offset in the file. Otherwise ^at is an
+// index into spillBuffer.memory.
 type extent struct {
 	at int64
 	n  int
@@ -52,15 +52,15 @@ func (s *spillBuffer) put(b []byte) extent {
 func createUnlinkedFile() *os.File {
 	for _, dir := range []string{cmp.Or(os.Getenv("TMPDIR"), "/var/tmp"), "/tmp"} {
 		if f, err := os.CreateTemp(dir, "brownout-"); err == nil {
-			_ = os.Remove(f.Name()) // the directory was writable a moment ago
+			_ = os.Remove(f.Name()) // this is unlikely to fail, because the file was just created there
 			return f
 		}
 	}
 	return nil
 }
 
-// get returns the bytes of an extent, which never change afterwards. If the read fails, get returns nil, and the method
-// err returns the error.
+// get returns the bytes of an extent, which never change afterwards. If the read fails, get returns nil, and
+// [spillBuffer.err] returns the error.
 func (s *spillBuffer) get(e extent) []byte {
 	if e.at < 0 {
 		return s.memory[^e.at]

@@ -8,24 +8,25 @@ import (
 	"strconv"
 )
 
-// spoolMagic is the first line of a spool. A spool (history.bin) is the compact form of a history, written during the
-// run: about 18 bytes per operation instead of 200. The magic line is followed by blocks, each of which holds whole
-// records of one [Log]:
+// spoolMagic is the first line of a spool. A spool (history.bin) is the compact binary form of a history, written
+// during the run: about 18 bytes per operation instead of 200. The magic line is followed by blocks, each of which
+// holds whole records of one [Log]:
 //
 //	uvarint log, uvarint length, length bytes, CRC-32C of all that (4 bytes, little endian)
 //
-// A record starts with a head, which holds the kind, the outcome and flags for the fields that follow. The fields are
+// A record starts with a header, which holds the kind, the outcome and flags for the fields that follow. The fields are
 // varints, each relative to the log's previous record or to another field. Values that consist of tokens (v17, x17,
 // +a17) are stored relative to the operation's ID, because tokens are generated from IDs. An empty block ends the
 // spool. A truncated file is valid up to its last whole block.
 const spoolMagic = "brownout.spool/1\n"
 
-// maxBlock is the size in bytes of the largest block that a reader loads into memory.
+// maxSpoolBlockBytes is the size of the largest block that a reader loads into memory.
 const maxBlock = 64 << 20
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// These constants describe the bits of a record's head. Kind and outcome are indexes into the tables below.
+// These constants describe the bits of a record's header. Kind and outcome are stored as indexes into spoolKinds and
+// spoolOutcomes.
 const (
 	kindBits      = 7
 	outcomeShift  = 3
@@ -37,7 +38,7 @@ const (
 	hasError      = 1 << 9
 	newError      = 1 << 10
 	hasValue      = 1 << 11
-	explicitValue = 1 << 12 // the value is stored, because it is not the token that follows from kind and ID
+	explicitValue = 1 << 12 // the value is stored, because it cannot be derived from the kind and the ID
 	hasExpect     = 1 << 13
 	hasFound      = 1 << 14
 	hasData       = 1 << 15
@@ -50,9 +51,11 @@ var (
 	spoolOutcomes = [...]Outcome{OK, Fail, Unknown}
 )
 
-// spoolTokens are the prefixes of the tokens that make up values: written values, tombstones and appended elements.
+// tokenPrefixes are the prefixes of the short tokens that stand for values in a history: v17 is a written value, x17 a
+// tombstone, and +a17 an appended element.
 var spoolTokens = [...]string{"v", "x", "+a"}
 
+// tokenPrefixIndex returns the index in tokenPrefixes of the prefix of the values that an operation of kind k writes.
 func tokenOf(k Kind) int {
 	switch k {
 	case Append:
@@ -72,7 +75,8 @@ type deltaState struct {
 	err     string
 }
 
-// append appends the record for op to b. Kinds and outcomes that are not in the tables are stored as text.
+// appendRecord appends the record for op to b. A kind or outcome that is not in spoolKinds or spoolOutcomes is stored
+// as text.
 func (d *deltaState) append(b []byte, op *Op) []byte {
 	kind := slices.Index(spoolKinds[:], op.Kind)
 	outcome := slices.Index(spoolOutcomes[:], op.Outcome)
@@ -155,14 +159,15 @@ func (d *deltaState) append(b []byte, op *Op) []byte {
 	return b
 }
 
-// isDefaultValue reports whether value is the token that follows from the operation's kind and ID.
+// isDefaultValue reports whether value can be derived from the operation's kind and ID, as v17 can for a put with ID
+// 17.
 func isDefaultValue(value string, op *Op) bool {
 	token, n, rest := cutToken(value)
 	return rest == "" && token == tokenOf(op.Kind) && n == op.ID
 }
 
-// cutToken splits the first token off s, and returns its index in spoolTokens and its number. The index is notInTable
-// if s does not start with a token.
+// cutToken splits the first token, such as v17, off s. It returns the index of the token's prefix in tokenPrefixes, and
+// the token's number. The index is notInTable if s does not start with a token.
 func cutToken(s string) (token int, n int64, rest string) {
 	i := 1
 	switch {
@@ -206,7 +211,8 @@ func appendKey(b []byte, key string) []byte {
 	return append(b, key...)
 }
 
-// appendValue encodes a sequence of tokens relative to id, and any other value as text.
+// appendValue encodes a value and appends it to b. A sequence of tokens, such as v17+a18, is stored as numbers relative
+// to id. Any other value is stored as text.
 func appendValue(b []byte, value string, id int64) []byte {
 	count := uint64(0)
 	for rest := value; rest != ""; count++ {
@@ -231,7 +237,7 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// A spoolReader decodes the records of one log.
+// A recordDecoder decodes the binary records of one [Log].
 type spoolReader struct {
 	deltaState
 	in          []byte

@@ -14,25 +14,25 @@ import (
 	"strconv"
 )
 
-// ErrTorn reports a truncated spool, such as one whose writer was killed. The earlier blocks are valid, but their reads
-// may have observed writes that are missing from the spool.
+// ErrTorn reports a truncated spool (history.bin), such as a file whose writer was killed. The earlier blocks are
+// valid, but their reads may have observed writes that are missing from the file.
 var ErrTorn = errors.New("the spool is truncated: it has no end marker; check its run directory, " +
 	"which treats missing operations as unknown")
 
 var errBadRecord = errors.New("a spool block holds an invalid record")
 
-// segmentSize is the approximate number of bytes of a spool that are merged at a time.
+// segmentSize is the approximate number of bytes of a binary history that are merged at a time.
 const segmentSize = 256 << 10
 
-// A segment is a sequence of consecutive blocks.
+// A segment is a sequence of consecutive blocks of a binary history, which are loaded and merged together.
 type segment struct {
 	blocks       int
 	minLaterCall int64 // the earliest call time in all later segments
 }
 
-// ReadSpool decodes a spool of size bytes and yields its operations in call order. It reads the spool twice, and keeps
-// in memory only the blocks that overlap in time. It yields [ErrTorn] after all valid operations; any other error ends
-// the iteration at once.
+// ReadSpool decodes a spool (history.bin) of size bytes and yields its operations in call order. It reads the file
+// twice, and keeps in memory only the blocks that overlap in time. It yields [ErrTorn] after all valid operations; any
+// other error ends the iteration at once.
 func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
 	return func(yield func(Op, error) bool) {
 		segments, err := scanSegments(r, size)
@@ -72,7 +72,8 @@ func scanSegments(r io.ReaderAt, size int64) (segments []segment, err error) {
 			if !dec.next(&op) {
 				return nil, errBadRecord
 			}
-			s.minLaterCall = min(s.minLaterCall, op.Call) // holds the segment's own earliest call until the loop below
+			// For now this holds the segment's own earliest call. The loop below replaces it.
+			s.minLaterCall = min(s.minLaterCall, op.Call)
 		}
 		deltas[log] = dec.deltaState
 	}
@@ -86,14 +87,15 @@ func scanSegments(r io.ReaderAt, size int64) (segments []segment, err error) {
 	return segments, err
 }
 
-// A merger merges the logs of a spool. Each log is in call order, so the merged operations are in call order too.
+// A logMerger merges the per-client logs of a binary history. Each log is in call order, so the merged operations are
+// in call order too.
 type merger struct {
 	dec   spoolReader // shared by all logs, so that they share its cached strings
 	logs  map[uint64]*logReader
 	heads []*logReader // a heap of the logs that have a next operation
 }
 
-// A logReader is the unread part of one log.
+// A logReader holds the records of one [Log] that have not been merged yet.
 type logReader struct {
 	delta deltaState
 	in    []byte
@@ -129,7 +131,7 @@ func (m *merger) merge(in *blockReader, segments []segment, yield func(Op, error
 	return true, nil
 }
 
-// load appends the next block to its log. It leaves the heap unordered.
+// loadBlock reads the next block, and appends its records to the log that they belong to. It leaves the heap unordered.
 func (m *merger) load(in *blockReader) error {
 	log, records, err := in.next()
 	if err != nil {
@@ -190,7 +192,7 @@ func (m *merger) siftDown(i int) {
 	}
 }
 
-// A blockReader reads and verifies the blocks of a spool in order.
+// A blockReader reads and verifies the blocks of a binary history in order.
 type blockReader struct {
 	in           *bufio.Reader
 	offset, size int64

@@ -127,7 +127,8 @@ func TestFlushWhileClientsAppendLosesNothingAndSortsByCall(t *testing.T) {
 	}
 }
 
-// A slow operation is flushed many segments after operations that were called later.
+// A slow operation is written to the file long after operations that were called later. The reader must still yield it
+// in call order.
 func TestSpoolSortsAcrossSegments(t *testing.T) {
 	const n = segmentSize / 2
 	var out bytes.Buffer
@@ -157,6 +158,7 @@ func TestSpoolSortsAcrossSegments(t *testing.T) {
 	}
 }
 
+// A fullDiskWriter accepts a limited number of bytes, and then fails.
 type fullDisk struct{ left int }
 
 func (d *fullDisk) Write(b []byte) (int, error) {

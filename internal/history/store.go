@@ -19,7 +19,7 @@ type Store struct {
 	n     int
 }
 
-// A partition divides operations into parts.
+// A keyPartitioner distributes operations over parts by the hash of their keys.
 type partition struct {
 	seed  maphash.Seed
 	parts []*Part
@@ -27,12 +27,12 @@ type partition struct {
 }
 
 const (
-	fanOut    = 256     // the number of parts in a partition
-	pieceSize = 8 << 10 // the number of bytes that a part buffers before it spills them
+	fanOut    = 256     // the number of parts that a keyPartitioner creates
+	pieceSize = 8 << 10 // the number of bytes that a part buffers before it moves them to the spillBuffer
 )
 
-// A Part holds all operations of some keys, in the history's order. Each operation is a spool record, preceded by the
-// distance in the history from the part's previous operation.
+// A Part holds all operations of some keys, in the history's order. Each operation is stored as a record of the binary
+// spool format, preceded by its distance in the history from the part's previous operation.
 type Part struct {
 	spill          *spillBuffer
 	n              int
@@ -41,7 +41,7 @@ type Part struct {
 	latestCall     int64  // the latest call time so far
 	maxCallLag     int64  // the longest time by which a call precedes the call of an earlier record
 	pieces         []extent
-	tail           []byte // the records that have not been spilled yet
+	tail           []byte // the records that have not been moved to the spillBuffer yet
 	lastPosition   int    // the position in the history of the last operation
 	delta          deltaState
 }
@@ -69,7 +69,7 @@ func (t *partition) add(to *spillBuffer, op *Op, position int) {
 	p.latestCall, p.maxCallLag = max(p.latestCall, op.Call), max(p.maxCallLag, p.latestCall-op.Call)
 	was := p.delta
 	p.tail = p.delta.append(binary.AppendUvarint(p.tail, uint64(position-p.lastPosition)), op)
-	// Copy the strings that the delta state retains, because op's strings may be borrowed.
+	// Copy the strings that the delta state retains, because op's strings may point into a buffer that is reused.
 	if p.delta.node != was.node {
 		p.delta.node = t.pool.intern(op.Node)
 	}
@@ -84,8 +84,8 @@ func (t *partition) add(to *spillBuffer, op *Op, position int) {
 	p.hasSeveralKeys = p.hasSeveralKeys || op.Key != p.key
 }
 
-// Parts returns the parts, the smallest first. It splits parts until each has at most maxOps operations or a single
-// key. No operation may be added afterwards.
+// Parts returns the operations in groups by key, the smallest group first. It splits groups until each has at most
+// maxOps operations or a single key. No operation may be added afterwards.
 func (s *Store) Parts(maxOps int) []*Part {
 	var out []*Part
 	for todo := slices.Clone(s.root.parts); len(todo) > 0; {
@@ -140,8 +140,8 @@ func (p *Part) Len() int { return p.n }
 // Key returns the key of the part's first operation.
 func (p *Part) Key() string { return p.key }
 
-// Ops yields each operation with a lower bound on the call times of all later operations, which is math.MaxInt64 for
-// the last one. The operation is overwritten by the next one, so keep a copy and not the pointer.
+// Ops yields each operation with a lower bound on the call times of all later operations. The bound is math.MaxInt64
+// for the last operation. Each iteration overwrites the yielded operation, so keep a copy and not the pointer.
 func (p *Part) Ops() iter.Seq2[*Op, int64] {
 	return func(yield func(*Op, int64) bool) {
 		horizon := int64(math.MinInt64)

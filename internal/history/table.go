@@ -37,12 +37,12 @@ type tableBlock struct {
 // tableBlockSize is the size in bytes at which a block is full, which is about 500 operations.
 const tableBlockSize = 16 << 10
 
-// These are the bits of a record's head above the bits of kind and outcome.
+// These are the flag bits of a record's header byte, above the bits of kind and outcome.
 const (
 	rowSwapped = 1 << 5
 	rowWide    = 1 << 6 // numbers take 8 bytes, not 4
 	rowExtras  = 1 << 7 // the phase, the error and Resent follow
-	rowNone    = 0xff   // the value of rowReader.head before the first record
+	rowNone    = 0xff   // the value of rowReader.lastHeader before the first record
 )
 
 // NewTable returns a table of ops.
@@ -136,8 +136,8 @@ func (t *Table) Add(op *Op) {
 // Len returns the number of operations.
 func (t *Table) Len() int { return t.n }
 
-// All yields every operation in the order of [Table.Add]. The operation is overwritten by the next one, so keep a copy
-// and not the pointer. A retained string keeps its 16 KiB block in memory, so clone long-lived strings.
+// All yields every operation in the order of [Table.Add]. Each iteration overwrites the yielded operation, so keep a
+// copy and not the pointer. A retained string keeps its 16 KiB block in memory, so clone long-lived strings.
 func (t *Table) All() iter.Seq[*Op] { return t.During(math.MinInt64, math.MaxInt64) }
 
 // During is like [Table.All], but yields only the operations that were due or in flight at some time in [from, to].
@@ -182,7 +182,7 @@ func (t *Table) Close() error { return t.spill.close() }
 type rowReader struct {
 	in   []byte
 	pos  int
-	head byte // the head of the previous record
+	head byte // the header byte of the previous record
 	err  string
 }
 
@@ -263,8 +263,8 @@ func (r *rowReader) resent() *Resent {
 
 func decodeInt32(b []byte) int64 { return int64(int32(binary.LittleEndian.Uint32(b))) }
 
-// text reads a string that points into the block, whose bytes never change. The string's length precedes its content,
-// as a sum of bytes that ends with the first byte below 255.
+// readText reads a string that points into the block, whose bytes never change. The string's length precedes its
+// content, as a sum of bytes that ends with the first byte below 255.
 func (r *rowReader) text() string {
 	n := 0
 	for ; r.in[r.pos] == 255; r.pos++ {

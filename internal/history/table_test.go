@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// manyOps returns enough operations to spill, with every form of record.
+// manyOps returns enough operations to overflow into a temporary file. They cover every form of record.
 func manyOps() []Op {
 	rng := rand.New(rand.NewPCG(1, 2))
 	ops := make([]Op, 40_000)

@@ -7,18 +7,18 @@ import "strings"
 type stringPool struct {
 	borrow        bool
 	interned      map[string]string // interned keys, nodes and errors, which have few distinct values
-	freeSlots     []string          // unused slots for pointerTo, allocated in batches
-	slotBatchSize int               // the size of the last batch of slots
+	freeSlots     []string          // unused strings for pointerTo to point to, allocated in batches
+	slotBatchSize int               // the size of the last batch allocated for freeSlots
 	arena         strings.Builder   // shared backing memory for short strings
 }
 
 // These constants limit the memory that a stringPool keeps to save allocations.
 const (
 	maxInterned  = 1 << 20
-	maxSlotBatch = 256 // the maximum number of slots allocated at once
+	maxSlotBatch = 256 // the maximum number of strings that pointerTo allocates at once
 )
 
-// intern returns a shared copy of s, or s itself if strings are borrowed. It is for fields with few distinct values.
+// intern returns a shared copy of s, or s itself if t.borrow is set. It is for fields with few distinct values.
 func (t *stringPool) intern(s string) string {
 	if t.borrow || s == "" {
 		return s

@@ -5,15 +5,16 @@ import (
 	"strings"
 )
 
-// filler ends the token in a padded value, and makes up the compressible part of the padding. No token contains it.
+// fillerChar ends the token (such as v17) in a padded value, and makes up the compressible part of the padding. No
+// token contains it.
 const filler = '~'
 
 // paddingAlphabet holds the characters of random padding. None needs escaping in URLs, JSON, SQL or shells. Each
 // carries 6 bits, so an entropy coder shrinks random padding to 3/4, and LZ4 and Snappy do not shrink it at all.
 const paddingAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
-// maxElement bounds the size of one appended element: appends grow a value, so
-// padding each to the full size would test the network, not the store.
+// maxAppendedBytes bounds the padded size of one appended element. Appends grow a value, so padding each element to the
+// full size would test the network, not the store.
 const maxElement = 16
 
 // A Padding converts between the short tokens that a history records, such as v17, and the padded values that are sent
@@ -23,13 +24,13 @@ const maxElement = 16
 // change.
 type Padding struct {
 	Size int // the size of a padded value, in bytes
-	// Compression is the ratio by which padding compresses: 1/Compression of it is random, the
-	// rest is filler. 0 means filler alone, as in plans that do not have the setting.
+	// Compression is the ratio by which padding compresses: 1/Compression of the padding is random, and the rest is a
+	// repeated character. 0 means no random part, as in plans that do not have the setting.
 	Compression float64
 }
 
-// Pad returns token padded to the size, or token itself if it is longer. The random
-// part is a function of the token.
+// Pad returns token padded to p.Size bytes, or token itself if it is longer. The random part of the padding is a
+// function of the token.
 func (p Padding) Pad(token string) string {
 	if size, ok := SizeOf(token); ok {
 		p.Size = size
@@ -56,9 +57,9 @@ func (p Padding) OnWire(kind Kind, token string) string {
 	return p.Pad(token)
 }
 
-// Short returns the tokens of a padded value, which may be a base value followed by appended elements. It is the
-// inverse of [Padding.OnWire]. A value that does not match its own padding exactly is corrupt: it is returned whole,
-// with a prefix if it could be mistaken for a token.
+// Short strips the padding from a value that was read from the store, and returns its tokens. The value may be a base
+// value followed by appended elements. Short is the inverse of [Padding.OnWire]. A value that does not match its own
+// padding exactly is corrupt: it is returned whole, with a prefix if it could be mistaken for a token.
 func (p Padding) Short(raw string) string {
 	base := raw
 	rest := ""
@@ -137,7 +138,7 @@ func writeRandom(b *strings.Builder, token string, n int) {
 	}
 }
 
-// markDamaged returns a corrupt value in a form that cannot be mistaken for a token.
+// markDamaged returns a corrupt value in a form that cannot be mistaken for an intact token such as v17.
 func markDamaged(raw string) string {
 	if strings.IndexByte(raw, filler) >= 0 {
 		return raw
