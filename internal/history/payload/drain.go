@@ -6,9 +6,9 @@ import (
 	"brownout/internal/history"
 )
 
-// A Drain decides whether the final dequeues of one queue prove that no message is left. Consumers and the checker use
-// the same type, so that consumers keep dequeuing for as long as the checker's proof requires. The dequeues may be
-// added in any order.
+// A Drain decides whether the dequeues that follow the load prove that a queue has no message left. Consumers and the
+// checker use the same type, so that consumers keep dequeuing for as long as the checker's proof requires. The dequeues
+// may be added in any order.
 type Drain struct {
 	sawEmpty       bool  // some dequeue returned no messages, and the store did not report a non-empty queue
 	firstEmptyCall int64 // call time of the first dequeue that returned no messages
@@ -18,7 +18,8 @@ type Drain struct {
 	ackTimeout     time.Duration
 }
 
-// Add records a dequeue of the drain. It reports whether op is the latest dequeue so far that returned no messages.
+// Add records a dequeue that was made after the load ended. It reports whether op is the latest dequeue so far that
+// returned no messages.
 func (d *Drain) Add(op *history.Op) bool {
 	timeout := Raw(op.Data).Field("request").Field("ack_timeout_ms").Number(0)
 	d.ackTimeout = max(d.ackTimeout, time.Duration(timeout)*time.Millisecond)

@@ -21,7 +21,7 @@ func Encode(v any) history.Data {
 // would dominate their run time.
 type Raw string
 
-// Items yields the elements of an array, or the names and values of an object in turn.
+// Items yields the elements of an array. For an object, it yields each field's name and then its value.
 func (r Raw) Items() iter.Seq[Raw] {
 	return func(yield func(Raw) bool) {
 		if len(r) <= 2 || (r[0] != '{' && r[0] != '[') {

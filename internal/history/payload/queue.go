@@ -1,18 +1,19 @@
 package payload
 
-// A Pull requests up to Max messages that no other consumer holds.
+// A Pull is the request of a dequeue. It asks for up to Max messages that no other consumer holds.
 type Pull struct {
 	Max          int   `json:"max"`
 	WaitMS       int64 `json:"wait_ms"`         // how long the store may wait for a first message
 	AckTimeoutMS int64 `json:"ack_timeout_ms"`  // time after which an unacknowledged message is redelivered
-	Drain        bool  `json:"drain,omitempty"` // the load has ended; see [Pulled.Empty]
+	Drain        bool  `json:"drain,omitempty"` // the load has ended and the queue is being emptied; see [Pulled.Empty]
 }
 
 // A Pulled is the reply to a [Pull].
 type Pulled struct {
 	Messages []Item `json:"messages"`
-	// Empty reports whether the queue holds no message at all, not even one that a consumer has yet to acknowledge. It
-	// matters only for a drain's reply without messages, and is nil if the client cannot determine it.
+	// Empty reports whether the queue holds no message at all, not even a message that a consumer has yet to
+	// acknowledge. It matters only if [Pull.Drain] was set and the reply has no messages. It is nil if the client
+	// cannot determine it.
 	Empty *bool `json:"empty,omitempty"`
 }
 

@@ -4,7 +4,7 @@ import (
 	"brownout/internal/history"
 )
 
-// A Query is the request payload of the operations of a store with revisions.
+// A Query is the request payload of the operations of a store with revisions, such as etcd.
 type Query struct {
 	End   string `json:"end,omitempty"`   // for a range: the exclusive end key
 	Limit int    `json:"limit,omitempty"` // for a range: the maximum number of keys
@@ -28,7 +28,7 @@ type Answer struct {
 
 	Keys []Entry `json:"keys,omitempty"` // for a range: the entries found, in key order
 
-	// for a watch: the store may skip an event once its key is written again
+	// Coalesces is set in the reply to a watch if the store may skip an event once its key is written again.
 	Coalesces bool    `json:"coalesces,omitempty"`
 	Events    []Entry `json:"events,omitempty"`    // for a poll: the delivered events
 	Progress  int64   `json:"progress,omitempty"`  // for a poll: all events up to this revision were delivered
@@ -50,7 +50,7 @@ func (q Query) Data() history.Data { return Encode(q) }
 // Data encodes a as a payload.
 func (a Answer) Data() history.Data { return Encode(a) }
 
-// A Role is the behaviour of a watcher.
+// A Role is the way in which a client of the watch workload uses its watch.
 type Role string
 
 // These are the roles of watchers. A Live watcher follows the latest revision, and a Resuming watcher periodically
