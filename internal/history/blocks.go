@@ -11,8 +11,8 @@ import (
 
 // JSON lines files are decoded in parallel, in blocks of whole lines, because decoding is slower than reading.
 
-// blockSize is the target size of a block in bytes. A block grows beyond it to hold a longer line.
-const blockSize = 64 << 10
+// lineBlockBytes is the target size of a block in bytes. A block grows beyond it to hold a longer line.
+const lineBlockBytes = 64 << 10
 
 // A lineBlock holds a sequence of whole lines of a file, and the operations decoded from them.
 type lineBlock struct {
@@ -43,7 +43,7 @@ func decodeBlocks(r io.Reader, borrow bool) iter.Seq[*lineBlock] {
 		go func() {
 			defer close(ordered)
 			defer close(todo)
-			s := splitter{r: r}
+			s := blockSplitter{r: r}
 			for more := true; more; {
 				var b *lineBlock
 				select {
@@ -59,7 +59,7 @@ func decodeBlocks(r io.Reader, borrow bool) iter.Seq[*lineBlock] {
 		}()
 		for range workers {
 			go func() {
-				d := decoder{pool: stringPool{borrow: borrow}}
+				d := lineDecoder{pool: stringPool{borrow: borrow}}
 				for b := range todo {
 					b.decode(&d)
 					close(b.done)
@@ -77,20 +77,20 @@ func decodeBlocks(r io.Reader, borrow bool) iter.Seq[*lineBlock] {
 }
 
 // A blockSplitter cuts a file into blocks of whole lines.
-type splitter struct {
+type blockSplitter struct {
 	r    io.Reader
 	rest []byte // the incomplete line at the end of the previous read
 }
 
 // next fills b with the next lines. It reports false if b is the last block.
-func (s *splitter) next(b *lineBlock) (more bool) {
+func (s *blockSplitter) next(b *lineBlock) (more bool) {
 	b.decodeErr = nil
 	b.readErr = nil
 	b.text = append(b.text[:0], s.rest...)
 	s.rest = s.rest[:0]
 	for {
-		if cap(b.text)-len(b.text) < blockSize/2 {
-			b.text = append(make([]byte, 0, 2*cap(b.text)+blockSize), b.text...)
+		if cap(b.text)-len(b.text) < lineBlockBytes/2 {
+			b.text = append(make([]byte, 0, 2*cap(b.text)+lineBlockBytes), b.text...)
 		}
 		n, err := s.r.Read(b.text[len(b.text):cap(b.text)])
 		old := len(b.text)
@@ -101,7 +101,7 @@ func (s *splitter) next(b *lineBlock) (more bool) {
 		case err != nil:
 			b.readErr = fmt.Errorf("read: %w", err)
 			return false
-		case len(b.text) < blockSize:
+		case len(b.text) < lineBlockBytes:
 			continue
 		}
 		if end := bytes.LastIndexByte(b.text, '\n') + 1; end > 0 {
@@ -116,7 +116,7 @@ func (s *splitter) next(b *lineBlock) (more bool) {
 }
 
 // decode parses the block's lines, up to the first error.
-func (b *lineBlock) decode(d *decoder) {
+func (b *lineBlock) decode(d *lineDecoder) {
 	b.ops = b.ops[:0]
 	b.opLines = b.opLines[:0]
 	b.lineCount = 0
@@ -124,7 +124,7 @@ func (b *lineBlock) decode(d *decoder) {
 		if b.valueSlots == nil {
 			// Two slots per 64 bytes are usually enough: a line is longer than that, and rarely has more than two
 			// values.
-			b.valueSlots = make([]string, blockSize/32)
+			b.valueSlots = make([]string, lineBlockBytes/32)
 		}
 		d.pool.freeSlots = b.valueSlots
 	}
@@ -132,7 +132,7 @@ func (b *lineBlock) decode(d *decoder) {
 		line, rest, whole := bytes.Cut(text, []byte("\n"))
 		text = rest
 		if len(line) > MaxLine {
-			b.decodeErr = errTooLong
+			b.decodeErr = errLineTooLong
 			return
 		}
 		if len(bytes.TrimSpace(line)) == 0 {

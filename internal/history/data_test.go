@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestDataDecodesAndSurvivesStorage(t *testing.T) {
+func TestOperationPayloadSurvivesDecodingAndStorage(t *testing.T) {
 	const envelope = `"outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":"n1"}`
 	for _, tt := range []struct {
 		fields string
@@ -36,7 +36,7 @@ func TestDataDecodesAndSurvivesStorage(t *testing.T) {
 	}
 }
 
-func TestShortDataStripsThePaddingOfValues(t *testing.T) {
+func TestPaddingIsStrippedFromValuesInsidePayloads(t *testing.T) {
 	p := Padding{Size: 16, Compression: 1}
 	padded := Data(`[{"value":"` + p.Pad("v7") + `"},{"prev_value":"` + p.Pad("v8") + `"}]`)
 	for wire, want := range map[Data]Data{

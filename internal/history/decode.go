@@ -13,7 +13,7 @@ import (
 // Decode parses one line of history.jsonl. It accepts only the fields that [AppendJSON] writes, in any order and with
 // any JSON white space. Fields that do not apply to the operation may be present as null or false.
 func Decode(line []byte) (Op, error) {
-	d := decoder{}
+	d := lineDecoder{}
 	return d.parse(string(line))
 }
 
@@ -21,7 +21,7 @@ func Decode(line []byte) (Op, error) {
 // to what [Decode] accepts, it accepts the initial state (a write by client -1) and a rejected compare-and-swap without
 // the value that it found.
 func DecodeCore(line []byte) (Op, error) {
-	d := decoder{lenient: true}
+	d := lineDecoder{lenient: true}
 	return d.parse(string(line))
 }
 
@@ -61,20 +61,20 @@ var fieldPrefixes = func() (heads []string) {
 }()
 
 // A lineDecoder parses lines of history.jsonl, each of which is a flat JSON object.
-type decoder struct {
+type lineDecoder struct {
 	in      string
 	pos     int
 	pool    stringPool
 	lenient bool // also accept the operations described for DecodeCore
 }
 
-func (d *decoder) parse(line string) (op Op, err error) {
+func (d *lineDecoder) parse(line string) (op Op, err error) {
 	err = d.decodeInto(&op, line)
 	return op, err
 }
 
 // decodeInto decodes a line into op, which must be the zero value.
-func (d *decoder) decodeInto(op *Op, line string) error {
+func (d *lineDecoder) decodeInto(op *Op, line string) error {
 	d.in = line
 	d.pos = 0
 	seen := 0
@@ -91,7 +91,7 @@ func (d *decoder) decodeInto(op *Op, line string) error {
 				break
 			}
 			var err error
-			if field, err = d.fieldName(first); err != nil {
+			if field, err = d.readFieldName(first); err != nil {
 				return err
 			}
 		} else {
@@ -103,7 +103,7 @@ func (d *decoder) decodeInto(op *Op, line string) error {
 		}
 		seen = seen | bit
 		next = field + 1
-		if err := d.field(op, bit); err != nil {
+		if err := d.readFieldValue(op, bit); err != nil {
 			return fmt.Errorf("%s: %w", fieldNames[field], err)
 		}
 	}
@@ -123,7 +123,7 @@ func (d *decoder) decodeInto(op *Op, line string) error {
 
 // matchCanonicalField is the fast path for lines that [AppendJSON] wrote. It returns the index, at least next, of the
 // field whose prefix starts the remaining input, or -1.
-func (d *decoder) matchCanonicalField(next int) int {
+func (d *lineDecoder) matchCanonicalField(next int) int {
 	rest := d.in[d.pos:]
 	for i := next; i < len(fieldPrefixes) && len(rest) > 2; i++ {
 		if head := fieldPrefixes[i]; rest[2] == head[2] && strings.HasPrefix(rest, head) {
@@ -134,7 +134,7 @@ func (d *decoder) matchCanonicalField(next int) int {
 }
 
 // readFieldName reads a field's name with the comma before it and the colon after it, and returns the field's index.
-func (d *decoder) fieldName(first bool) (int, error) {
+func (d *lineDecoder) readFieldName(first bool) (int, error) {
 	if !first {
 		if err := d.expectByte(','); err != nil {
 			return 0, err
@@ -152,7 +152,7 @@ func (d *decoder) fieldName(first bool) (int, error) {
 }
 
 // readFieldValue reads the value of one field into op.
-func (d *decoder) field(op *Op, bit int) (err error) {
+func (d *lineDecoder) readFieldValue(op *Op, bit int) (err error) {
 	var w string
 	switch bit {
 	case fieldOp:
@@ -166,7 +166,7 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 		op.Key = d.pool.intern(w)
 	case fieldKind:
 		w, err = d.readString()
-		op.Kind = intern(spoolKinds[:], w)
+		op.Kind = internConstant(spoolKinds[:], w)
 	case fieldValue:
 		op.Value, err = d.readNullableString()
 	case fieldExpect:
@@ -177,7 +177,7 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 		op.Swapped, err = d.readBool()
 	case fieldOutcome:
 		w, err = d.readString()
-		op.Outcome = intern(spoolOutcomes[:], w)
+		op.Outcome = internConstant(spoolOutcomes[:], w)
 	case fieldDue:
 		op.Due, err = d.readInt()
 	case fieldCall:
@@ -211,14 +211,14 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 }
 
 // internConstant returns the element of known that equals w, or else a copy of w.
-func intern[T ~string](known []T, w string) T {
+func internConstant[T ~string](known []T, w string) T {
 	if i := slices.Index(known, T(w)); i >= 0 {
 		return known[i]
 	}
 	return T(strings.Clone(w))
 }
 
-func (d *decoder) skipSpace() {
+func (d *lineDecoder) skipSpace() {
 	for d.pos < len(d.in) {
 		if c := d.in[d.pos]; c > ' ' || (c != ' ' && c != '\t' && c != '\r' && c != '\n') {
 			return
@@ -228,23 +228,23 @@ func (d *decoder) skipSpace() {
 }
 
 // peek returns the next byte, or 0 at the end.
-func (d *decoder) peek() byte {
+func (d *lineDecoder) peek() byte {
 	if d.pos < len(d.in) {
 		return d.in[d.pos]
 	}
 	return 0
 }
 
-func (d *decoder) expectByte(c byte) error {
+func (d *lineDecoder) expectByte(c byte) error {
 	d.skipSpace()
 	if d.peek() != c || d.pos >= len(d.in) {
-		return d.unexpected(fmt.Sprintf("%q", c))
+		return d.unexpectedInputError(fmt.Sprintf("%q", c))
 	}
 	d.pos++
 	return nil
 }
 
-func (d *decoder) unexpected(want string) error {
+func (d *lineDecoder) unexpectedInputError(want string) error {
 	if d.pos >= len(d.in) {
 		return fmt.Errorf("column %d: want %s, got the end of the line", d.pos+1, want)
 	}
@@ -259,7 +259,7 @@ func excerpt(b string) string {
 }
 
 // readString reads a JSON string. The result may point into the input.
-func (d *decoder) readString() (string, error) {
+func (d *lineDecoder) readString() (string, error) {
 	if rest := d.in[d.pos:]; rest != "" && rest[0] == '"' { // fast path for ASCII without escapes
 		n := 1
 		for n < len(rest) && rest[n]-' ' < utf8.RuneSelf-' ' && rest[n] != '"' && rest[n] != '\\' {
@@ -305,7 +305,7 @@ func (d *decoder) readString() (string, error) {
 		}
 	}
 	d.pos = len(d.in)
-	return "", d.unexpected("the end of the string")
+	return "", d.unexpectedInputError("the end of the string")
 }
 
 // hasUnpairedSurrogate reports whether raw has a \u escape of an unpaired surrogate. All such escapes decode to U+FFFD,
@@ -334,7 +334,7 @@ func hasUnpairedSurrogate(raw string) bool {
 }
 
 // consumeLiteral skips the literal w, such as null or true, and reports whether it was next in the input.
-func (d *decoder) acceptWord(w string) bool {
+func (d *lineDecoder) consumeLiteral(w string) bool {
 	d.skipSpace()
 	if strings.HasPrefix(d.in[d.pos:], w) {
 		d.pos += len(w)
@@ -343,8 +343,8 @@ func (d *decoder) acceptWord(w string) bool {
 	return false
 }
 
-func (d *decoder) readNullableString() (*string, error) {
-	if d.acceptWord("null") {
+func (d *lineDecoder) readNullableString() (*string, error) {
+	if d.consumeLiteral("null") {
 		return nil, nil
 	}
 	s, err := d.readString()
@@ -357,17 +357,17 @@ func (d *decoder) readNullableString() (*string, error) {
 	return d.pool.pointerTo(s), nil
 }
 
-func (d *decoder) readBool() (bool, error) {
-	if d.acceptWord("true") {
+func (d *lineDecoder) readBool() (bool, error) {
+	if d.consumeLiteral("true") {
 		return true, nil
 	}
-	if d.acceptWord("false") {
+	if d.consumeLiteral("false") {
 		return false, nil
 	}
-	return false, d.unexpected("true or false")
+	return false, d.unexpectedInputError("true or false")
 }
 
-func (d *decoder) readInt() (int64, error) {
+func (d *lineDecoder) readInt() (int64, error) {
 	d.skipSpace()
 	start := d.pos
 	if d.peek() == '-' {
@@ -386,11 +386,11 @@ func (d *decoder) readInt() (int64, error) {
 	}
 	if d.pos == digits || (d.in[digits] == '0' && d.pos-digits > 1) {
 		d.pos = start
-		return 0, d.unexpected("an integer")
+		return 0, d.unexpectedInputError("an integer")
 	}
 	if c := d.peek(); c == '.' || c == 'e' || c == 'E' {
 		d.pos = start
-		return 0, d.unexpected("an integer")
+		return 0, d.unexpectedInputError("an integer")
 	}
 	if n > 1<<63-1 {
 		return 0, fmt.Errorf("column %d: number is too large", start+1)

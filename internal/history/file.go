@@ -13,19 +13,19 @@ import (
 // files that exists, which may hold JSON lines or the binary spool format. take must not retain the operation or any of
 // its strings. Errors name the file and, for JSON, the line. They match [fs.ErrNotExist] if no file exists.
 func Scan(fsys fs.FS, take func(*Op), names ...string) (from string, err error) {
-	return scan(fsys, true, take, names)
+	return scanFirstExistingFile(fsys, true, take, names)
 }
 
 // ReadFiles is like [Scan], but collects the operations in a slice, which takes about 200 bytes per operation.
 func ReadFiles(fsys fs.FS, names ...string) (ops []Op, from string, err error) {
 	var p opCollector
-	if from, err = scan(fsys, false, p.add, names); err != nil {
+	if from, err = scanFirstExistingFile(fsys, false, p.add, names); err != nil {
 		return nil, from, err
 	}
 	return p.ops(), from, nil
 }
 
-func scan(fsys fs.FS, borrow bool, take func(*Op), names []string) (from string, err error) {
+func scanFirstExistingFile(fsys fs.FS, borrow bool, take func(*Op), names []string) (from string, err error) {
 	var missing error
 	for _, name := range names {
 		places, err := eachInFile(fsys, name, borrow, take)
@@ -34,7 +34,7 @@ func scan(fsys fs.FS, borrow bool, take func(*Op), names []string) (from string,
 			continue
 		}
 		if err == nil && len(places) > 0 { // brownout never writes blank lines
-			err = fmt.Errorf("%s:%d: a blank line", name, places[0].op+1)
+			err = fmt.Errorf("%s:%d: a blank line", name, places[0].opIndex+1)
 		}
 		return name, err
 	}
@@ -61,7 +61,7 @@ func eachInFile(fsys fs.FS, name string, borrow bool, take func(*Op)) (places Pl
 	in := bufio.NewReaderSize(f, 1<<16)
 	head, _ := in.Peek(len(spoolMagic)) // readEach reports any read error
 	if at, ok := f.(io.ReaderAt); ok && size > 0 && IsSpool(head) {
-		err = eachSpooled(at, size, take)
+		err = eachInSpool(at, size, take)
 	} else {
 		places, err = readEach(in, size, borrow, take)
 	}
@@ -115,12 +115,12 @@ func readEach(in *bufio.Reader, size int64, borrow bool, take func(*Op)) (Places
 	if _, err := all.ReadFrom(in); err != nil {
 		return nil, err
 	}
-	return nil, eachSpooled(bytes.NewReader(all.Bytes()), int64(all.Len()), take)
+	return nil, eachInSpool(bytes.NewReader(all.Bytes()), int64(all.Len()), take)
 }
 
 // eachInSpool calls take for each operation of a history in the binary spool format. It decodes in a separate
 // goroutine, because decoding costs about as much as take.
-func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
+func eachInSpool(r io.ReaderAt, size int64, take func(*Op)) error {
 	end := make([]byte, len(endMark))
 	if n, err := r.ReadAt(end, max(size-int64(len(end)), 0)); n < len(end) && err != io.EOF {
 		return err

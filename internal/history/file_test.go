@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestReadFilesReadsJSONLinesAndSpools(t *testing.T) {
+func TestReadFilesReadsJSONAndBinaryHistories(t *testing.T) {
 	var ops []Op
 	var lines, spool bytes.Buffer
 	w, rec := NewWriter(&lines), NewRecorder(&spool)
@@ -60,7 +60,7 @@ func TestReadFilesReadsJSONLinesAndSpools(t *testing.T) {
 
 // Reading must not collect operations in a slice that grows by append, which would allocate five times the size of its
 // contents and cause as many more page faults.
-func TestReadAnyBoundsAllocatedMemory(t *testing.T) {
+func TestReadingAHistoryAllocatesBoundedMemory(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each worker has its own buffers
 	const n = 100_000
 	var lines bytes.Buffer

@@ -18,7 +18,7 @@ import (
 // exhaust the reader's memory.
 const MaxLine = 16 << 20
 
-var errTooLong = fmt.Errorf("longer than %d MiB", MaxLine>>20)
+var errLineTooLong = fmt.Errorf("longer than %d MiB", MaxLine>>20)
 
 // A LineError reports a malformed line of a history.
 type LineError struct {
@@ -155,11 +155,11 @@ type Places []lineShift
 
 // A lineShift records the total number of blank lines before the operation with index op. The count also applies to the
 // following operations, up to the next lineShift.
-type lineShift struct{ op, blankLines int }
+type lineShift struct{ opIndex, blankLines int }
 
 // Line returns the line number of the operation with index i.
 func (p Places) Line(i int) int {
-	n, _ := slices.BinarySearchFunc(p, i+1, func(p lineShift, i int) int { return cmp.Compare(p.op, i) })
+	n, _ := slices.BinarySearchFunc(p, i+1, func(p lineShift, i int) int { return cmp.Compare(p.opIndex, i) })
 	if n == 0 {
 		return i + 1
 	}
@@ -215,7 +215,7 @@ func Lines(r io.Reader) iter.Seq2[Line, error] {
 				for long = long[:0]; errors.Is(err, bufio.ErrBufferFull); text, err = br.ReadSlice('\n') {
 					long = append(long, text...)
 					if len(long) > MaxLine {
-						yield(Line{}, &LineError{n, errTooLong})
+						yield(Line{}, &LineError{n, errLineTooLong})
 						return
 					}
 				}

@@ -59,12 +59,12 @@ func encodeWithStdlib(t testing.TB, op Op) string {
 	return string(raw(l))
 }
 
-var alphabet = []string{"a", "Z", "7", " ", "\"", "\\", "/", "\n", "\r", "\t", "\b", "\f", "\x00", "\x1f", "\x7f", "<", "&", "é", "日", "\u2028", "\u2029", "😀", "\ufffd"}
+var trickyCharacters = []string{"a", "Z", "7", " ", "\"", "\\", "/", "\n", "\r", "\t", "\b", "\f", "\x00", "\x1f", "\x7f", "<", "&", "é", "日", "\u2028", "\u2029", "😀", "\ufffd"}
 
 func randomText(rng *rand.Rand) string {
 	var b strings.Builder
 	for range rng.IntN(8) {
-		b.WriteString(alphabet[rng.IntN(len(alphabet))])
+		b.WriteString(trickyCharacters[rng.IntN(len(trickyCharacters))])
 	}
 	return b.String()
 }
@@ -238,7 +238,7 @@ func TestReadErrorsIncludeLineNumber(t *testing.T) {
 	}
 }
 
-func TestReadAllReadsLinesLongerThanABlock(t *testing.T) {
+func TestReadAllReadsLinesLongerThanItsBuffer(t *testing.T) {
 	op := Op{ID: 1, Key: "k", Kind: Put, Value: stringPtr(strings.Repeat("v", 3<<20)), Outcome: OK, Node: "n1"}
 	var b bytes.Buffer
 	w := NewWriter(&b)

@@ -45,7 +45,7 @@ func TestPaddingMatchesGoldenValues(t *testing.T) {
 	}
 }
 
-func TestDamageAnywhereInAValueIsDetected(t *testing.T) {
+func TestCorruptionAnywhereInAPaddedValueIsDetected(t *testing.T) {
 	for _, p := range []Padding{{4, 1}, {5, 1}, {200, 1}, {200, 2.5}, {200, 0}} {
 		raw := p.OnWire(Put, "v17") + p.OnWire(Append, "+a1")
 		if got := p.Short(raw); got != "v17+a1" {

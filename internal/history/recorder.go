@@ -13,13 +13,13 @@ import (
 // [Recorder.Flush] writes the completed records, so a killed run loses only the records since the last flush, and
 // memory holds only unflushed records.
 type Recorder struct {
-	mu      sync.Mutex // protects logs and serializes flushes
-	w       io.Writer
-	logs    []*Log
-	started bool
-	buf     []byte
-	bytes   int64
-	err     error // the first write error, which every later flush returns
+	mu           sync.Mutex // protects logs and serializes flushes
+	w            io.Writer
+	logs         []*Log
+	wroteMagic   bool
+	buf          []byte
+	bytesWritten int64
+	err          error // the first write error, which every later flush returns
 }
 
 // NewRecorder returns a recorder that writes to w in the binary spool format (history.bin).
@@ -30,10 +30,10 @@ const chunkSize = 1 << 10
 
 // A logChunk is a buffer that one goroutine fills while another reads it. The bytes below n are never written again,
 // and n never decreases.
-type chunk struct {
+type logChunk struct {
 	data []byte
 	n    atomic.Int64
-	next atomic.Pointer[chunk]
+	next atomic.Pointer[logChunk]
 }
 
 // A Log records the operations of one goroutine, in the order of their calls.
@@ -41,15 +41,15 @@ type Log struct {
 	number  uint64
 	delta   deltaState
 	scratch []byte
-	tail    *chunk // the chunk being filled; used only by the goroutine that owns the log
+	tail    *logChunk // the chunk being filled; used only by the goroutine that owns the log
 
-	head    *chunk // the oldest chunk that is not fully flushed; used only by Flush
-	flushed int64  // number of bytes of the head chunk that were flushed
+	head         *logChunk // the oldest chunk that is not fully flushed; used only by Flush
+	flushedBytes int64     // number of bytes of the head chunk that were flushed
 }
 
 // Log returns a new log.
 func (r *Recorder) Log() *Log {
-	c := &chunk{data: make([]byte, chunkSize)}
+	c := &logChunk{data: make([]byte, chunkSize)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l := &Log{number: uint64(len(r.logs)), tail: c, head: c}
@@ -59,10 +59,10 @@ func (r *Recorder) Log() *Log {
 
 // Add records op and does not retain it. Call times in one log must not decrease.
 func (l *Log) Add(op *Op) {
-	l.scratch = l.delta.append(l.scratch[:0], op)
+	l.scratch = l.delta.appendRecord(l.scratch[:0], op)
 	n := l.tail.n.Load()
 	if int(n)+len(l.scratch) > len(l.tail.data) {
-		c := &chunk{data: make([]byte, max(chunkSize, len(l.scratch)))}
+		c := &logChunk{data: make([]byte, max(chunkSize, len(l.scratch)))}
 		l.tail.next.Store(c)
 		l.tail = c
 		n = 0
@@ -79,19 +79,19 @@ func (r *Recorder) Flush() error {
 		return r.err
 	}
 	b := r.buf[:0]
-	if !r.started {
+	if !r.wroteMagic {
 		b = append(b, spoolMagic...)
-		r.started = true
+		r.wroteMagic = true
 	}
 	for _, l := range r.logs {
-		b = l.drain(b)
+		b = l.appendUnflushed(b)
 	}
 	r.buf = b
 	if len(b) == 0 {
 		return nil
 	}
 	n, err := r.w.Write(b)
-	r.bytes += int64(n)
+	r.bytesWritten += int64(n)
 	if err != nil {
 		r.err = fmt.Errorf("write spool: %w", err)
 	}
@@ -113,7 +113,7 @@ func (r *Recorder) End() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n, err := r.w.Write(endMark)
-	r.bytes += int64(n)
+	r.bytesWritten += int64(n)
 	if err != nil {
 		r.err = fmt.Errorf("write spool: %w", err)
 	}
@@ -124,26 +124,26 @@ func (r *Recorder) End() error {
 func (r *Recorder) Bytes() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.bytes
+	return r.bytesWritten
 }
 
 // appendUnflushed appends the log's unflushed records to b, as checksummed blocks of the spool format.
-func (l *Log) drain(b []byte) []byte {
+func (l *Log) appendUnflushed(b []byte) []byte {
 	for {
 		next := l.head.next.Load() // load next before n, because n is final once a next chunk exists
 		n := l.head.n.Load()
-		if n > l.flushed {
+		if n > l.flushedBytes {
 			start := len(b)
 			b = binary.AppendUvarint(b, l.number)
-			b = binary.AppendUvarint(b, uint64(n-l.flushed))
-			b = append(b, l.head.data[l.flushed:n]...)
+			b = binary.AppendUvarint(b, uint64(n-l.flushedBytes))
+			b = append(b, l.head.data[l.flushedBytes:n]...)
 			b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
-			l.flushed = n
+			l.flushedBytes = n
 		}
 		if next == nil {
 			return b
 		}
 		l.head = next
-		l.flushed = 0
+		l.flushedBytes = 0
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestResentSurvivesEveryEncoding(t *testing.T) {
+func TestRetryDetailsSurviveEveryHistoryEncoding(t *testing.T) {
 	ops := []Op{
 		{
 			ID: 1, Key: "k1", Kind: Get, Outcome: OK, Due: 5, Call: 6, Return: 900, Node: "n1",

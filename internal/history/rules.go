@@ -105,7 +105,7 @@ func validateFields(op *Op, seen int) error {
 		return missingFieldError(lacks)
 	}
 	if extra := nonNullFields(op, seen) &^ (required | allowed); extra != 0 {
-		return fmt.Errorf("field %q is not allowed in a %s with outcome %s", firstField(extra), op.Kind, op.Outcome)
+		return fmt.Errorf("field %q is not allowed in a %s with outcome %s", firstFieldName(extra), op.Kind, op.Outcome)
 	}
 	// An empty optional string has only one valid encoding, which is to omit the field as encoding/json does.
 	if (seen&fieldPhase != 0 && op.Phase == "") || (seen&fieldError != 0 && op.Error == "") {
@@ -133,7 +133,7 @@ func nonNullFields(op *Op, seen int) int {
 }
 
 func missingFieldError(fields int) error {
-	return fmt.Errorf("field %q is missing", firstField(fields))
+	return fmt.Errorf("field %q is missing", firstFieldName(fields))
 }
 
-func firstField(fields int) string { return fieldNames[bits.TrailingZeros(uint(fields))] }
+func firstFieldName(fields int) string { return fieldNames[bits.TrailingZeros(uint(fields))] }

@@ -24,7 +24,7 @@ func spoolRoundTrip(t testing.TB, op *Op) (Op, error) {
 	return Op{}, nil
 }
 
-func TestMalformedOpIsRejectedInJSONAndSpool(t *testing.T) {
+func TestMalformedOperationIsRejectedInJSONAndBinaryFormat(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		damage func(*Op)

@@ -33,7 +33,7 @@ func SizeOf(token string) (size int, ok bool) {
 	return size, err == nil && size <= maxPaddedSize
 }
 
-func isSized(token string) bool {
+func hasSizeSuffix(token string) bool {
 	_, ok := SizeOf(token)
 	return ok
 }

@@ -18,7 +18,7 @@ type spillBuffer struct {
 	memory       [][]byte
 	memoryBytes  int // the total size of the slices in memory
 	file         *os.File
-	size         int64
+	fileBytes    int64
 	fileUnusable bool // the file could not be created or written
 	readErr      atomic.Pointer[error]
 }
@@ -36,9 +36,9 @@ func (s *spillBuffer) put(b []byte) extent {
 		if s.file == nil {
 			s.file = createUnlinkedFile()
 		}
-		if _, err := s.file.WriteAt(b, s.size); err == nil { // a nil file returns an error
-			s.size += int64(len(b))
-			return extent{s.size - int64(len(b)), len(b)}
+		if _, err := s.file.WriteAt(b, s.fileBytes); err == nil { // a nil file returns an error
+			s.fileBytes += int64(len(b))
+			return extent{s.fileBytes - int64(len(b)), len(b)}
 		}
 		s.fileUnusable = true
 	}

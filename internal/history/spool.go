@@ -21,29 +21,29 @@ import (
 const spoolMagic = "brownout.spool/1\n"
 
 // maxSpoolBlockBytes is the size of the largest block that a reader loads into memory.
-const maxBlock = 64 << 20
+const maxSpoolBlockBytes = 64 << 20
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // These constants describe the bits of a record's header. Kind and outcome are stored as indexes into spoolKinds and
 // spoolOutcomes.
 const (
-	kindBits      = 7
-	outcomeShift  = 3
-	outcomeBits   = 3 << outcomeShift
-	hasSwapped    = 1 << 5
-	newClient     = 1 << 6
-	newNode       = 1 << 7
-	newPhase      = 1 << 8
-	hasError      = 1 << 9
-	newError      = 1 << 10
-	hasValue      = 1 << 11
-	explicitValue = 1 << 12 // the value is stored, because it cannot be derived from the kind and the ID
-	hasExpect     = 1 << 13
-	hasFound      = 1 << 14
-	hasData       = 1 << 15
-	hasResent     = 1 << 16
-	notInTable    = -1
+	kindMask         = 7
+	outcomeShift     = 3
+	outcomeMask      = 3 << outcomeShift
+	hasSwapped       = 1 << 5
+	clientChanged    = 1 << 6
+	nodeChanged      = 1 << 7
+	phaseChanged     = 1 << 8
+	hasError         = 1 << 9
+	errorChanged     = 1 << 10
+	hasValue         = 1 << 11
+	hasExplicitValue = 1 << 12 // the value is stored, because it cannot be derived from the kind and the ID
+	hasExpect        = 1 << 13
+	hasResultValue   = 1 << 14
+	hasData          = 1 << 15
+	hasResent        = 1 << 16
+	notInTable       = -1
 )
 
 var (
@@ -53,10 +53,10 @@ var (
 
 // tokenPrefixes are the prefixes of the short tokens that stand for values in a history: v17 is a written value, x17 a
 // tombstone, and +a17 an appended element.
-var spoolTokens = [...]string{"v", "x", "+a"}
+var tokenPrefixes = [...]string{"v", "x", "+a"}
 
 // tokenPrefixIndex returns the index in tokenPrefixes of the prefix of the values that an operation of kind k writes.
-func tokenOf(k Kind) int {
+func tokenPrefixIndex(k Kind) int {
 	switch k {
 	case Append:
 		return 2
@@ -77,17 +77,17 @@ type deltaState struct {
 
 // appendRecord appends the record for op to b. A kind or outcome that is not in spoolKinds or spoolOutcomes is stored
 // as text.
-func (d *deltaState) append(b []byte, op *Op) []byte {
+func (d *deltaState) appendRecord(b []byte, op *Op) []byte {
 	kind := slices.Index(spoolKinds[:], op.Kind)
 	outcome := slices.Index(spoolOutcomes[:], op.Outcome)
 	head := uint64(0)
 	if kind == notInTable {
-		head |= kindBits
+		head |= kindMask
 	} else {
 		head |= uint64(kind)
 	}
 	if outcome == notInTable {
-		head |= outcomeBits
+		head |= outcomeMask
 	} else {
 		head |= uint64(outcome) << outcomeShift
 	}
@@ -97,15 +97,15 @@ func (d *deltaState) append(b []byte, op *Op) []byte {
 		}
 	}
 	set(op.Swapped, hasSwapped)
-	set(op.Client != d.client, newClient)
-	set(op.Node != d.node, newNode)
-	set(op.Phase != d.phase, newPhase)
+	set(op.Client != d.client, clientChanged)
+	set(op.Node != d.node, nodeChanged)
+	set(op.Phase != d.phase, phaseChanged)
 	set(op.Error != "", hasError)
-	set(op.Error != "" && op.Error != d.err, newError)
+	set(op.Error != "" && op.Error != d.err, errorChanged)
 	set(op.Value != nil, hasValue)
-	set(op.Value != nil && !isDefaultValue(*op.Value, op), explicitValue)
+	set(op.Value != nil && !isDefaultValue(*op.Value, op), hasExplicitValue)
 	set(op.Expect != nil, hasExpect)
-	set(op.Result != nil, hasFound)
+	set(op.Result != nil, hasResultValue)
 	set(op.Data != "", hasData)
 	set(op.Resent != nil, hasResent)
 
@@ -123,29 +123,29 @@ func (d *deltaState) append(b []byte, op *Op) []byte {
 	b = binary.AppendVarint(b, op.Return-op.Call)
 	d.id = op.ID
 	d.due = op.Due
-	if head&newClient != 0 {
+	if head&clientChanged != 0 {
 		b = binary.AppendVarint(b, int64(op.Client))
 		d.client = op.Client
 	}
-	if head&newNode != 0 {
+	if head&nodeChanged != 0 {
 		b = appendText(b, op.Node)
 		d.node = op.Node
 	}
-	if head&newPhase != 0 {
+	if head&phaseChanged != 0 {
 		b = appendText(b, op.Phase)
 		d.phase = op.Phase
 	}
-	if head&newError != 0 {
+	if head&errorChanged != 0 {
 		b = appendText(b, op.Error)
 		d.err = op.Error
 	}
-	if head&explicitValue != 0 {
+	if head&hasExplicitValue != 0 {
 		b = appendValue(b, *op.Value, op.ID)
 	}
 	if head&hasExpect != 0 {
 		b = appendValue(b, *op.Expect, op.ID)
 	}
-	if head&hasFound != 0 {
+	if head&hasResultValue != 0 {
 		b = appendValue(b, *op.Result, op.ID)
 	}
 	if head&hasData != 0 {
@@ -163,7 +163,7 @@ func (d *deltaState) append(b []byte, op *Op) []byte {
 // 17.
 func isDefaultValue(value string, op *Op) bool {
 	token, n, rest := cutToken(value)
-	return rest == "" && token == tokenOf(op.Kind) && n == op.ID
+	return rest == "" && token == tokenPrefixIndex(op.Kind) && n == op.ID
 }
 
 // cutToken splits the first token, such as v17, off s. It returns the index of the token's prefix in tokenPrefixes, and
@@ -238,7 +238,7 @@ func appendText(b []byte, s string) []byte {
 }
 
 // A recordDecoder decodes the binary records of one [Log].
-type spoolReader struct {
+type recordDecoder struct {
 	deltaState
 	in          []byte
 	malformed   bool
@@ -255,7 +255,7 @@ const (
 	smallKeyLimit = 1 << 10
 )
 
-func (r *spoolReader) uvarint() uint64 {
+func (r *recordDecoder) readUvarint() uint64 {
 	n, size := binary.Uvarint(r.in)
 	if size <= 0 {
 		r.malformed = true
@@ -266,7 +266,7 @@ func (r *spoolReader) uvarint() uint64 {
 	return n
 }
 
-func (r *spoolReader) varint() int64 {
+func (r *recordDecoder) readVarint() int64 {
 	n, size := binary.Varint(r.in)
 	if size <= 0 {
 		r.malformed = true
@@ -277,7 +277,7 @@ func (r *spoolReader) varint() int64 {
 	return n
 }
 
-func (r *spoolReader) bytes(n uint64) string {
+func (r *recordDecoder) readBytes(n uint64) string {
 	if n > uint64(len(r.in)) {
 		r.malformed = true
 		r.in = nil
@@ -291,12 +291,12 @@ func (r *spoolReader) bytes(n uint64) string {
 	return string(b)
 }
 
-func (r *spoolReader) text() string { return r.bytes(r.uvarint()) }
+func (r *recordDecoder) readText() string { return r.readBytes(r.readUvarint()) }
 
-func (r *spoolReader) key() string {
-	n := r.uvarint()
+func (r *recordDecoder) readKey() string {
+	n := r.readUvarint()
 	if n&1 != 0 {
-		return r.bytes(n >> 1)
+		return r.readBytes(n >> 1)
 	}
 	if r.skipStrings {
 		return ""
@@ -324,22 +324,22 @@ func (r *spoolReader) key() string {
 	return key
 }
 
-func (r *spoolReader) value(id int64) *string {
-	n := r.uvarint()
+func (r *recordDecoder) readValue(id int64) *string {
+	n := r.readUvarint()
 	if n&1 != 0 {
-		return r.pool.pointerTo(r.bytes(n >> 1))
+		return r.pool.pointerTo(r.readBytes(n >> 1))
 	}
 	var buf [64]byte
 	b := buf[:0]
 	for range n >> 1 {
-		token := r.uvarint()
-		number := id - r.varint()
-		if r.malformed || token >= uint64(len(spoolTokens)) {
+		token := r.readUvarint()
+		number := id - r.readVarint()
+		if r.malformed || token >= uint64(len(tokenPrefixes)) {
 			r.malformed = true
 			return nil
 		}
 		if !r.skipStrings {
-			b = strconv.AppendInt(append(b, spoolTokens[token]...), number, 10)
+			b = strconv.AppendInt(append(b, tokenPrefixes[token]...), number, 10)
 		}
 	}
 	if r.skipStrings {
@@ -349,37 +349,37 @@ func (r *spoolReader) value(id int64) *string {
 }
 
 // next decodes one record into op, which must be the zero value. It reports false if the input is not a valid record.
-func (r *spoolReader) next(op *Op) bool {
-	head := r.uvarint()
-	if k := head & kindBits; k < uint64(len(spoolKinds)) {
+func (r *recordDecoder) next(op *Op) bool {
+	head := r.readUvarint()
+	if k := head & kindMask; k < uint64(len(spoolKinds)) {
 		op.Kind = spoolKinds[k]
 	} else {
-		op.Kind = Kind(r.text())
+		op.Kind = Kind(r.readText())
 	}
-	if o := head & outcomeBits >> outcomeShift; o < uint64(len(spoolOutcomes)) {
+	if o := head & outcomeMask >> outcomeShift; o < uint64(len(spoolOutcomes)) {
 		op.Outcome = spoolOutcomes[o]
 	} else {
-		op.Outcome = Outcome(r.text())
+		op.Outcome = Outcome(r.readText())
 	}
 	op.Swapped = head&hasSwapped != 0
-	op.ID = r.id + r.varint()
-	op.Key = r.key()
-	op.Due = r.due + r.varint()
-	op.Call = op.Due + r.varint()
-	op.Return = op.Call + r.varint()
+	op.ID = r.id + r.readVarint()
+	op.Key = r.readKey()
+	op.Due = r.due + r.readVarint()
+	op.Call = op.Due + r.readVarint()
+	op.Return = op.Call + r.readVarint()
 	r.id = op.ID
 	r.due = op.Due
-	if head&newClient != 0 {
-		r.client = int(r.varint())
+	if head&clientChanged != 0 {
+		r.client = int(r.readVarint())
 	}
-	if head&newNode != 0 {
-		r.node = r.text()
+	if head&nodeChanged != 0 {
+		r.node = r.readText()
 	}
-	if head&newPhase != 0 {
-		r.phase = r.text()
+	if head&phaseChanged != 0 {
+		r.phase = r.readText()
 	}
-	if head&newError != 0 {
-		r.err = r.text()
+	if head&errorChanged != 0 {
+		r.err = r.readText()
 	}
 	op.Client = r.client
 	op.Node = r.node
@@ -388,24 +388,24 @@ func (r *spoolReader) next(op *Op) bool {
 		op.Error = r.err
 	}
 	switch {
-	case head&explicitValue != 0:
-		op.Value = r.value(op.ID)
+	case head&hasExplicitValue != 0:
+		op.Value = r.readValue(op.ID)
 	case head&hasValue != 0 && !r.skipStrings:
 		var buf [32]byte
-		op.Value = r.pool.pointerTo(r.pool.copy(strconv.AppendInt(append(buf[:0], spoolTokens[tokenOf(op.Kind)]...),
+		op.Value = r.pool.pointerTo(r.pool.copy(strconv.AppendInt(append(buf[:0], tokenPrefixes[tokenPrefixIndex(op.Kind)]...),
 			op.ID, 10)))
 	}
 	if head&hasExpect != 0 {
-		op.Expect = r.value(op.ID)
+		op.Expect = r.readValue(op.ID)
 	}
-	if head&hasFound != 0 {
-		op.Result = r.value(op.ID)
+	if head&hasResultValue != 0 {
+		op.Result = r.readValue(op.ID)
 	}
 	if head&hasData != 0 {
-		op.Data = Data(r.text())
+		op.Data = Data(r.readText())
 	}
 	if head&hasResent != 0 {
-		op.Resent = &Resent{Sends: int(r.varint()), FirstAnswer: op.Call + r.varint(), FirstError: r.text()}
+		op.Resent = &Resent{Sends: int(r.readVarint()), FirstAnswer: op.Call + r.readVarint(), FirstError: r.readText()}
 	}
 	return !r.malformed
 }

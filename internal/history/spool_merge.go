@@ -26,7 +26,7 @@ const segmentSize = 256 << 10
 
 // A segment is a sequence of consecutive blocks of a binary history, which are loaded and merged together.
 type segment struct {
-	blocks       int
+	blockCount   int
 	minLaterCall int64 // the earliest call time in all later segments
 }
 
@@ -37,7 +37,7 @@ func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
 	return func(yield func(Op, error) bool) {
 		segments, err := scanSegments(r, size)
 		if err == nil || errors.Is(err, ErrTorn) {
-			m := merger{logs: map[uint64]*logReader{}}
+			m := logMerger{logs: map[uint64]*logReader{}}
 			more, bad := m.merge(newBlockReader(r, size), segments, yield)
 			if !more {
 				return
@@ -54,7 +54,7 @@ func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
 func scanSegments(r io.ReaderAt, size int64) (segments []segment, err error) {
 	in := newBlockReader(r, size)
 	deltas := map[uint64]deltaState{}
-	dec := spoolReader{skipStrings: true}
+	dec := recordDecoder{skipStrings: true}
 	var start int64
 	var op Op
 	for {
@@ -67,7 +67,7 @@ func scanSegments(r io.ReaderAt, size int64) (segments []segment, err error) {
 			start = in.offset
 		}
 		s := &segments[len(segments)-1]
-		s.blocks++
+		s.blockCount++
 		for dec.deltaState = deltas[log]; len(dec.in) > 0; {
 			if !dec.next(&op) {
 				return nil, errBadRecord
@@ -89,10 +89,10 @@ func scanSegments(r io.ReaderAt, size int64) (segments []segment, err error) {
 
 // A logMerger merges the per-client logs of a binary history. Each log is in call order, so the merged operations are
 // in call order too.
-type merger struct {
-	dec   spoolReader // shared by all logs, so that they share its cached strings
-	logs  map[uint64]*logReader
-	heads []*logReader // a heap of the logs that have a next operation
+type logMerger struct {
+	dec     recordDecoder // shared by all logs, so that they share its cached strings
+	logs    map[uint64]*logReader
+	logHeap []*logReader // a heap of the logs that have a next operation
 }
 
 // A logReader holds the records of one [Log] that have not been merged yet.
@@ -104,26 +104,26 @@ type logReader struct {
 }
 
 // merge yields the operations of the segments, and reports whether yield wants more.
-func (m *merger) merge(in *blockReader, segments []segment, yield func(Op, error) bool) (more bool, err error) {
+func (m *logMerger) merge(in *blockReader, segments []segment, yield func(Op, error) bool) (more bool, err error) {
 	for _, s := range segments {
-		for range s.blocks {
-			if err := m.load(in); err != nil {
+		for range s.blockCount {
+			if err := m.loadBlock(in); err != nil {
 				return true, err
 			}
 		}
-		for i := len(m.heads)/2 - 1; i >= 0; i-- {
+		for i := len(m.logHeap)/2 - 1; i >= 0; i-- {
 			m.siftDown(i)
 		}
-		for len(m.heads) > 0 && m.heads[0].op.Call <= s.minLaterCall {
-			first := m.heads[0]
+		for len(m.logHeap) > 0 && m.logHeap[0].op.Call <= s.minLaterCall {
+			first := m.logHeap[0]
 			if !yield(first.op, nil) {
 				return false, nil
 			}
 			if err := m.advance(first); err != nil {
 				return true, err
 			}
-			if last := len(m.heads) - 1; !first.hasOp {
-				m.heads[0], m.heads = m.heads[last], m.heads[:last]
+			if last := len(m.logHeap) - 1; !first.hasOp {
+				m.logHeap[0], m.logHeap = m.logHeap[last], m.logHeap[:last]
 			}
 			m.siftDown(0)
 		}
@@ -132,7 +132,7 @@ func (m *merger) merge(in *blockReader, segments []segment, yield func(Op, error
 }
 
 // loadBlock reads the next block, and appends its records to the log that they belong to. It leaves the heap unordered.
-func (m *merger) load(in *blockReader) error {
+func (m *logMerger) loadBlock(in *blockReader) error {
 	log, records, err := in.next()
 	if err != nil {
 		return err
@@ -148,13 +148,13 @@ func (m *merger) load(in *blockReader) error {
 	}
 	err = m.advance(l)
 	if l.hasOp {
-		m.heads = append(m.heads, l)
+		m.logHeap = append(m.logHeap, l)
 	}
 	return err
 }
 
 // advance decodes a log's next operation, if there is one.
-func (m *merger) advance(l *logReader) error {
+func (m *logMerger) advance(l *logReader) error {
 	l.op = (Op{})
 	l.hasOp = len(l.in) > 0
 	if !l.hasOp {
@@ -176,8 +176,8 @@ func (m *merger) advance(l *logReader) error {
 }
 
 // siftDown restores the heap order below index i.
-func (m *merger) siftDown(i int) {
-	for heap := m.heads; ; {
+func (m *logMerger) siftDown(i int) {
+	for heap := m.logHeap; ; {
 		smallest := i
 		for child := 2*i + 1; child <= 2*i+2 && child < len(heap); child++ {
 			if a, b := &heap[child].op, &heap[smallest].op; a.Call < b.Call || (a.Call == b.Call && a.ID < b.ID) {
@@ -219,7 +219,7 @@ func (b *blockReader) next() (log uint64, records []byte, err error) {
 	length, err2 := binary.ReadUvarint(b.in)
 	b.buf = binary.AppendUvarint(binary.AppendUvarint(b.buf[:0], log), length)
 	header := len(b.buf)
-	if err1 != nil || err2 != nil || length > maxBlock || b.offset+int64(header)+int64(length)+4 > b.size {
+	if err1 != nil || err2 != nil || length > maxSpoolBlockBytes || b.offset+int64(header)+int64(length)+4 > b.size {
 		return 0, nil, ErrTorn
 	}
 	end := header + int(length)

@@ -25,7 +25,7 @@ func readSpool(t *testing.T, data []byte) ([]Op, error) {
 	return ops, nil
 }
 
-var spoolOps = []Op{
+var sampleOps = []Op{
 	{ID: 1, Client: 0, Key: "k7", Kind: Put, Value: stringPtr("v1"), Outcome: OK, Due: 100, Call: 110, Return: 900, Node: "n1"},
 	{ID: 65, Client: 0, Key: "k0", Kind: Get, Result: stringPtr("v1+a2+a3"), Outcome: OK, Due: 2000, Call: 2001, Return: 2900, Node: "n2"},
 	{ID: 66, Client: 0, Key: "other", Kind: Get, Outcome: OK, Due: 2001, Call: 2950, Return: 3000, Node: "n2"},
@@ -37,28 +37,28 @@ var spoolOps = []Op{
 	{ID: 124, Client: 1, Key: "k99999999999999999999", Kind: CAS, Value: stringPtr("+a7v8x9"), Expect: stringPtr("v007"), Result: stringPtr(""), Outcome: OK, Due: 5, Call: 2e9 + 9, Return: 1 << 62, Phase: "final"},
 }
 
-func TestSpoolKeepsEveryField(t *testing.T) {
+func TestBinaryHistoryRoundTripKeepsEveryField(t *testing.T) {
 	var out bytes.Buffer
 	r := NewRecorder(&out)
 	l := r.Log()
-	for _, op := range spoolOps {
+	for _, op := range sampleOps {
 		l.Add(&op)
 	}
 	if err := r.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	got, err := readSpool(t, out.Bytes())
-	if diff := cmp.Diff(spoolOps, got); diff != "" || err != nil {
+	if diff := cmp.Diff(sampleOps, got); diff != "" || err != nil {
 		t.Errorf("%v; (-want +got):\n%s", err, diff)
 	}
 }
 
-func TestTruncatedSpoolIsValidUpToLastWholeBlock(t *testing.T) {
+func TestTruncatedBinaryHistoryIsValidUpToLastWholeBlock(t *testing.T) {
 	var out bytes.Buffer
 	r := NewRecorder(&out)
 	l := r.Log()
 	ends := map[int]int{len(spoolMagic): 0} // maps the spool's size after each flush to its number of operations
-	for i, op := range spoolOps {
+	for i, op := range sampleOps {
 		l.Add(&op)
 		if err := r.Flush(); err != nil {
 			t.Fatal(err)
@@ -83,7 +83,7 @@ func TestTruncatedSpoolIsValidUpToLastWholeBlock(t *testing.T) {
 	}
 }
 
-func TestFlushWhileClientsAppendLosesNothingAndSortsByCall(t *testing.T) {
+func TestConcurrentlyRecordedOperationsAreAllReadBackInCallOrder(t *testing.T) {
 	const clients, each = 8, 5000
 	var out bytes.Buffer
 	r := NewRecorder(&out)
@@ -129,7 +129,7 @@ func TestFlushWhileClientsAppendLosesNothingAndSortsByCall(t *testing.T) {
 
 // A slow operation is written to the file long after operations that were called later. The reader must still yield it
 // in call order.
-func TestSpoolSortsAcrossSegments(t *testing.T) {
+func TestOperationRecordedLateIsReadBackInCallOrder(t *testing.T) {
 	const n = segmentSize / 2
 	var out bytes.Buffer
 	r := NewRecorder(&out)
@@ -159,22 +159,22 @@ func TestSpoolSortsAcrossSegments(t *testing.T) {
 }
 
 // A fullDiskWriter accepts a limited number of bytes, and then fails.
-type fullDisk struct{ left int }
+type fullDiskWriter struct{ bytesLeft int }
 
-func (d *fullDisk) Write(b []byte) (int, error) {
-	if len(b) > d.left {
-		return d.left, errors.New("no space left on device")
+func (d *fullDiskWriter) Write(b []byte) (int, error) {
+	if len(b) > d.bytesLeft {
+		return d.bytesLeft, errors.New("no space left on device")
 	}
-	d.left -= len(b)
+	d.bytesLeft -= len(b)
 	return len(b), nil
 }
 
-func TestFlushRepeatsItsFirstError(t *testing.T) {
-	r := NewRecorder(&fullDisk{left: 30})
+func TestRecorderFlushKeepsReturningItsFirstWriteError(t *testing.T) {
+	r := NewRecorder(&fullDiskWriter{bytesLeft: 30})
 	l := r.Log()
 	var first error
 	for i := range 10 {
-		l.Add(&spoolOps[0])
+		l.Add(&sampleOps[0])
 		err := r.Flush()
 		if first != nil && err != first {
 			t.Fatalf("flush %d: %v after %v", i, err, first)
@@ -204,9 +204,9 @@ func FuzzSpoolRoundTrip(f *testing.F) {
 			op.Result = &result
 		}
 		var enc deltaState
-		buf := enc.append(enc.append(nil, &spoolOps[0]), &op)
-		dec := spoolReader{in: buf}
-		for _, want := range []Op{spoolOps[0], op} {
+		buf := enc.appendRecord(enc.appendRecord(nil, &sampleOps[0]), &op)
+		dec := recordDecoder{in: buf}
+		for _, want := range []Op{sampleOps[0], op} {
 			var got Op
 			if ok := dec.next(&got); !ok || cmp.Diff(want, got) != "" {
 				t.Fatalf("round trip: %v\n%s", ok, cmp.Diff(want, got))
@@ -220,8 +220,8 @@ func FuzzReadSpool(f *testing.F) {
 	var out bytes.Buffer
 	r := NewRecorder(&out)
 	a, b := r.Log(), r.Log()
-	for i := range spoolOps {
-		[]*Log{a, b}[i%2].Add(&spoolOps[i])
+	for i := range sampleOps {
+		[]*Log{a, b}[i%2].Add(&sampleOps[i])
 	}
 	_ = r.Flush()
 	f.Add(out.Bytes())

@@ -15,20 +15,20 @@ import (
 // store.
 type Store struct {
 	spill spillBuffer
-	root  partition
+	root  keyPartitioner
 	n     int
 }
 
 // A keyPartitioner distributes operations over parts by the hash of their keys.
-type partition struct {
+type keyPartitioner struct {
 	seed  maphash.Seed
 	parts []*Part
 	pool  stringPool
 }
 
 const (
-	fanOut    = 256     // the number of parts that a keyPartitioner creates
-	pieceSize = 8 << 10 // the number of bytes that a part buffers before it moves them to the spillBuffer
+	partsPerPartitioner = 256     // the number of parts that a keyPartitioner creates
+	partBufferBytes     = 8 << 10 // the number of bytes that a part buffers before it moves them to the spillBuffer
 )
 
 // A Part holds all operations of some keys, in the history's order. Each operation is stored as a record of the binary
@@ -40,7 +40,7 @@ type Part struct {
 	hasSeveralKeys bool   // the part also has operations on other keys
 	latestCall     int64  // the latest call time so far
 	maxCallLag     int64  // the longest time by which a call precedes the call of an earlier record
-	pieces         []extent
+	spilledExtents []extent
 	tail           []byte // the records that have not been moved to the spillBuffer yet
 	lastPosition   int    // the position in the history of the last operation
 	delta          deltaState
@@ -52,23 +52,23 @@ func (s *Store) Add(op *Op) {
 	s.n++
 }
 
-func (t *partition) add(to *spillBuffer, op *Op, position int) {
+func (t *keyPartitioner) add(to *spillBuffer, op *Op, position int) {
 	if t.parts == nil {
 		t.seed = maphash.MakeSeed()
-		t.parts = make([]*Part, fanOut)
+		t.parts = make([]*Part, partsPerPartitioner)
 	}
-	slot := &t.parts[maphash.String(t.seed, op.Key)%fanOut]
+	slot := &t.parts[maphash.String(t.seed, op.Key)%partsPerPartitioner]
 	if *slot == nil {
 		*slot = &Part{spill: to, key: strings.Clone(op.Key), latestCall: op.Call}
 	}
 	p := *slot
-	if len(p.tail) >= pieceSize {
-		p.pieces = append(p.pieces, to.put(p.tail))
+	if len(p.tail) >= partBufferBytes {
+		p.spilledExtents = append(p.spilledExtents, to.put(p.tail))
 		p.tail = p.tail[:0]
 	}
 	p.latestCall, p.maxCallLag = max(p.latestCall, op.Call), max(p.maxCallLag, p.latestCall-op.Call)
 	was := p.delta
-	p.tail = p.delta.append(binary.AppendUvarint(p.tail, uint64(position-p.lastPosition)), op)
+	p.tail = p.delta.appendRecord(binary.AppendUvarint(p.tail, uint64(position-p.lastPosition)), op)
 	// Copy the strings that the delta state retains, because op's strings may point into a buffer that is reused.
 	if p.delta.node != was.node {
 		p.delta.node = t.pool.intern(op.Node)
@@ -94,13 +94,13 @@ func (s *Store) Parts(maxOps int) []*Part {
 		switch {
 		case p == nil:
 		case p.n > maxOps && p.hasSeveralKeys:
-			var finer partition
+			var finer keyPartitioner
 			for op, position := range p.records {
 				finer.add(&s.spill, op, position)
 			}
 			for _, p := range finer.parts {
 				if p != nil {
-					p.pieces = append(p.pieces, s.spill.put(p.tail))
+					p.spilledExtents = append(p.spilledExtents, s.spill.put(p.tail))
 					p.tail = nil
 				}
 			}
@@ -159,16 +159,16 @@ func (p *Part) Ops() iter.Seq2[*Op, int64] {
 
 // records yields each operation with its position in the history.
 func (p *Part) records(yield func(*Op, int) bool) {
-	var r spoolReader
+	var r recordDecoder
 	var op Op
 	position := 0
-	for i := range len(p.pieces) + 1 {
+	for i := range len(p.spilledExtents) + 1 {
 		r.in = p.tail
-		if i < len(p.pieces) {
-			r.in = p.spill.get(p.pieces[i])
+		if i < len(p.spilledExtents) {
+			r.in = p.spill.get(p.spilledExtents[i])
 		}
 		for len(r.in) > 0 {
-			position += int(r.uvarint())
+			position += int(r.readUvarint())
 			op = Op{}
 			r.next(&op)
 			if !yield(&op, position) {

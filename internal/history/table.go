@@ -39,10 +39,10 @@ const tableBlockSize = 16 << 10
 
 // These are the flag bits of a record's header byte, above the bits of kind and outcome.
 const (
-	rowSwapped = 1 << 5
-	rowWide    = 1 << 6 // numbers take 8 bytes, not 4
-	rowExtras  = 1 << 7 // the phase, the error and Resent follow
-	rowNone    = 0xff   // the value of rowReader.lastHeader before the first record
+	rowSwapped     = 1 << 5
+	rowWideNumbers = 1 << 6 // numbers take 8 bytes, not 4
+	rowHasExtras   = 1 << 7 // the phase, the error and Resent follow
+	noRowHeader    = 0xff   // the value of rowReader.lastHeader before the first record
 )
 
 // NewTable returns a table of ops.
@@ -94,19 +94,19 @@ func (t *Table) Add(op *Op) {
 	if op.Aborted() {
 		outcome = slices.Index(spoolOutcomes[:], OK)
 	}
-	head := byte(kind&kindBits | outcome<<outcomeShift&outcomeBits)
+	head := byte(kind&kindMask | outcome<<outcomeShift&outcomeMask)
 	if op.Swapped {
 		head |= rowSwapped
 	}
 	if slices.ContainsFunc(numbers[:], func(n int64) bool { return n != int64(int32(n)) }) {
-		head |= rowWide
+		head |= rowWideNumbers
 	}
 	if op.Phase != "" || op.Error != "" || op.Resent != nil {
-		head |= rowExtras
+		head |= rowHasExtras
 	}
 	b := append(t.openBlock, head)
 	for _, n := range numbers {
-		if head&rowWide != 0 {
+		if head&rowWideNumbers != 0 {
 			b = binary.LittleEndian.AppendUint64(b, uint64(n))
 		} else {
 			b = binary.LittleEndian.AppendUint32(b, uint32(n))
@@ -119,7 +119,7 @@ func (t *Table) Add(op *Op) {
 	if outcome == notInTable {
 		b = appendRowText(b, string(op.Outcome))
 	}
-	if head&rowExtras != 0 {
+	if head&rowHasExtras != 0 {
 		b = appendRowText(b, op.Phase)
 		if op.Error == string(t.last.err) {
 			b = append(b, 0)
@@ -149,7 +149,7 @@ func (t *Table) During(from, to int64) iter.Seq[*Op] {
 			if block.to < from || block.from > to {
 				continue
 			}
-			r := rowReader{in: t.openBlock, head: rowNone}
+			r := rowReader{in: t.openBlock, lastHeader: noRowHeader}
 			if i < len(t.blocks)-1 {
 				r.in = t.spill.get(block.extent)
 			}
@@ -180,10 +180,10 @@ func (t *Table) Close() error { return t.spill.close() }
 
 // A rowReader decodes one block of a table.
 type rowReader struct {
-	in   []byte
-	pos  int
-	head byte // the header byte of the previous record
-	err  string
+	in         []byte
+	pos        int
+	lastHeader byte // the header byte of the previous record
+	err        string
 }
 
 // next decodes a record into op, which must hold the previous record. Strings that rarely change are assigned only when
@@ -191,7 +191,7 @@ type rowReader struct {
 func (r *rowReader) next(op *Op) {
 	head := r.in[r.pos]
 	var id, client, due, wait, took int64
-	if le := binary.LittleEndian; head&rowWide != 0 {
+	if le := binary.LittleEndian; head&rowWideNumbers != 0 {
 		b := (*[40]byte)(r.in[r.pos+1:])
 		id, client, due = int64(le.Uint64(b[0:])), int64(le.Uint64(b[8:])), int64(le.Uint64(b[16:]))
 		wait, took = int64(le.Uint64(b[24:])), int64(le.Uint64(b[32:]))
@@ -211,29 +211,29 @@ func (r *rowReader) next(op *Op) {
 	op.Call = op.Due + wait
 	op.Return = op.Due + wait + took
 	op.Swapped = head&rowSwapped != 0
-	op.Key = r.text()
-	op.Node = r.text()
-	changed := head ^ r.head
-	if k := int(head & kindBits); k < len(spoolKinds) {
+	op.Key = r.readText()
+	op.Node = r.readText()
+	changed := head ^ r.lastHeader
+	if k := int(head & kindMask); k < len(spoolKinds) {
 		op.Kind = spoolKinds[k]
 	} else {
-		op.Kind = Kind(r.text())
+		op.Kind = Kind(r.readText())
 	}
-	if o := int(head & outcomeBits >> outcomeShift); o >= len(spoolOutcomes) {
-		op.Outcome = Outcome(r.text())
-	} else if changed&outcomeBits != 0 {
+	if o := int(head & outcomeMask >> outcomeShift); o >= len(spoolOutcomes) {
+		op.Outcome = Outcome(r.readText())
+	} else if changed&outcomeMask != 0 {
 		op.Outcome = spoolOutcomes[o]
 	}
-	r.head = head
-	if head&rowExtras != 0 {
-		op.Phase = r.text()
+	r.lastHeader = head
+	if head&rowHasExtras != 0 {
+		op.Phase = r.readText()
 		r.pos++
 		if r.in[r.pos-1] != 0 {
-			r.err = r.text()
+			r.err = r.readText()
 		}
 		op.Error = r.err
-		op.Resent = r.resent()
-	} else if changed&rowExtras != 0 {
+		op.Resent = r.readResent()
+	} else if changed&rowHasExtras != 0 {
 		op.Phase = ""
 		op.Error = ""
 		op.Resent = nil
@@ -250,7 +250,7 @@ func appendRowResent(b []byte, r *Resent) []byte {
 	return appendRowText(b, r.FirstError)
 }
 
-func (r *rowReader) resent() *Resent {
+func (r *rowReader) readResent() *Resent {
 	r.pos++
 	if r.in[r.pos-1] == 0 {
 		return nil
@@ -258,14 +258,14 @@ func (r *rowReader) resent() *Resent {
 	sends := binary.LittleEndian.Uint64(r.in[r.pos:])
 	first := binary.LittleEndian.Uint64(r.in[r.pos+8:])
 	r.pos += 16
-	return &Resent{Sends: int(sends), FirstAnswer: int64(first), FirstError: r.text()}
+	return &Resent{Sends: int(sends), FirstAnswer: int64(first), FirstError: r.readText()}
 }
 
 func decodeInt32(b []byte) int64 { return int64(int32(binary.LittleEndian.Uint32(b))) }
 
 // readText reads a string that points into the block, whose bytes never change. The string's length precedes its
 // content, as a sum of bytes that ends with the first byte below 255.
-func (r *rowReader) text() string {
+func (r *rowReader) readText() string {
 	n := 0
 	for ; r.in[r.pos] == 255; r.pos++ {
 		n += 255

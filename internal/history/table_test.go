@@ -34,7 +34,7 @@ func manyOps() []Op {
 	return ops
 }
 
-func TestTableAndStoreRoundTripOperations(t *testing.T) {
+func TestTableAndStoreReturnAllOperationsEvenWithAFullDisk(t *testing.T) {
 	ops := manyOps()
 	for _, diskFull := range []bool{false, true} {
 		var table Table
@@ -48,7 +48,7 @@ func TestTableAndStoreRoundTripOperations(t *testing.T) {
 			table.Add(&ops[i])
 			store.Add(&ops[i])
 		}
-		if spilled := table.spill.size > 0 && store.spill.size > 0; spilled == diskFull {
+		if spilled := table.spill.fileBytes > 0 && store.spill.fileBytes > 0; spilled == diskFull {
 			t.Errorf("full disk %v: spilled %v", diskFull, spilled)
 		}
 		for _, period := range [][2]int64{{math.MinInt64, math.MaxInt64}, {20e9, 21e9}, {-5, -1}} {
@@ -86,7 +86,7 @@ func checkParts(t *testing.T, parts []*Part, maxOps int) {
 	}
 }
 
-func TestTableCloseReportsFailedRead(t *testing.T) {
+func TestTableCloseReportsFailedReadOfItsTemporaryFile(t *testing.T) {
 	var table Table
 	table.spill.memoryBytes = maxInMemoryBytes
 	for range 2000 {

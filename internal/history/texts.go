@@ -14,8 +14,8 @@ type stringPool struct {
 
 // These constants limit the memory that a stringPool keeps to save allocations.
 const (
-	maxInterned  = 1 << 20
-	maxSlotBatch = 256 // the maximum number of strings that pointerTo allocates at once
+	maxInternedStrings = 1 << 20
+	maxSlotBatch       = 256 // the maximum number of strings that pointerTo allocates at once
 )
 
 // intern returns a shared copy of s, or s itself if t.borrow is set. It is for fields with few distinct values.
@@ -30,7 +30,7 @@ func (t *stringPool) intern(s string) string {
 	if t.interned == nil {
 		t.interned = map[string]string{}
 	}
-	if len(t.interned) < maxInterned {
+	if len(t.interned) < maxInternedStrings {
 		t.interned[own] = own
 	}
 	return own

@@ -7,7 +7,7 @@ import (
 
 // fillerChar ends the token (such as v17) in a padded value, and makes up the compressible part of the padding. No
 // token contains it.
-const filler = '~'
+const fillerChar = '~'
 
 // paddingAlphabet holds the characters of random padding. None needs escaping in URLs, JSON, SQL or shells. Each
 // carries 6 bits, so an entropy coder shrinks random padding to 3/4, and LZ4 and Snappy do not shrink it at all.
@@ -15,7 +15,7 @@ const paddingAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz012
 
 // maxAppendedBytes bounds the padded size of one appended element. Appends grow a value, so padding each element to the
 // full size would test the network, not the store.
-const maxElement = 16
+const maxAppendedBytes = 16
 
 // A Padding converts between the short tokens that a history records, such as v17, and the padded values that are sent
 // to the store.
@@ -41,18 +41,18 @@ func (p Padding) Pad(token string) string {
 	var b strings.Builder
 	b.Grow(p.Size)
 	b.WriteString(token)
-	b.WriteByte(filler)
+	b.WriteByte(fillerChar)
 	if p.Compression >= 1 {
-		writeRandom(&b, token, int(math.Ceil(float64(p.Size-b.Len())/p.Compression)))
+		writeRandomPadding(&b, token, int(math.Ceil(float64(p.Size-b.Len())/p.Compression)))
 	}
-	b.WriteString(strings.Repeat(string(filler), p.Size-b.Len()))
+	b.WriteString(strings.Repeat(string(fillerChar), p.Size-b.Len()))
 	return b.String()
 }
 
 // OnWire returns the padded value that is sent to the store for the token of an operation of the given kind.
 func (p Padding) OnWire(kind Kind, token string) string {
 	if kind == Append {
-		p.Size = min(p.Size, maxElement)
+		p.Size = min(p.Size, maxAppendedBytes)
 	}
 	return p.Pad(token)
 }
@@ -67,8 +67,8 @@ func (p Padding) Short(raw string) string {
 		base = raw[:i]
 		rest = raw[i:]
 	}
-	short, _, _ := strings.Cut(base, string(filler))
-	if raw == "" || (base != "" && ((!isToken(short, "vx") && !isSized(short)) || p.Pad(short) != base)) {
+	short, _, _ := strings.Cut(base, string(fillerChar))
+	if raw == "" || (base != "" && ((!isToken(short, "vx") && !hasSizeSuffix(short)) || p.Pad(short) != base)) {
 		return markDamaged(raw)
 	}
 	if rest == "" {
@@ -82,7 +82,7 @@ func (p Padding) Short(raw string) string {
 			element = rest[:i+1]
 		}
 		rest = rest[len(element):]
-		token, _, _ := strings.Cut(element, string(filler))
+		token, _, _ := strings.Cut(element, string(fillerChar))
 		if !isToken(token[1:], "a") || p.OnWire(Append, token) != element {
 			return markDamaged(raw)
 		}
@@ -114,8 +114,8 @@ func (p Padding) ShortData(d Data) Data {
 	}
 }
 
-// writeRandom writes n symbols from a SplitMix64 stream, seeded with the token's FNV-1a hash.
-func writeRandom(b *strings.Builder, token string, n int) {
+// writeRandomPadding writes n symbols from a SplitMix64 stream, seeded with the token's FNV-1a hash.
+func writeRandomPadding(b *strings.Builder, token string, n int) {
 	state := uint64(14695981039346656037)
 	for _, c := range []byte(token) {
 		state = (state ^ uint64(c)) * 1099511628211
@@ -140,7 +140,7 @@ func writeRandom(b *strings.Builder, token string, n int) {
 
 // markDamaged returns a corrupt value in a form that cannot be mistaken for an intact token such as v17.
 func markDamaged(raw string) string {
-	if strings.IndexByte(raw, filler) >= 0 {
+	if strings.IndexByte(raw, fillerChar) >= 0 {
 		return raw
 	}
 	return "damaged:" + raw

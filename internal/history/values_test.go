@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestShortStripsOnlyIntactPadding(t *testing.T) {
+func TestPaddingIsStrippedOnlyFromIntactValues(t *testing.T) {
 	pad := strings.Repeat
 	for _, tt := range []struct {
 		name string
