@@ -78,9 +78,9 @@ func TestReadingAHistoryAllocatesBoundedMemory(t *testing.T) {
 		size int64
 		most float64 // the limit on allocated bytes, as a multiple of the operations' own size
 	}{
-		"of known size":       {size, 1.25},
-		"of unknown size":     {0, 2.3},
-		"longer than it says": {size / 2, 2.7},
+		"input of known size":                 {size, 1.25},
+		"input of unknown size":               {0, 2.3},
+		"input longer than its reported size": {size / 2, 2.7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := bufio.NewReaderSize(bytes.NewReader(lines.Bytes()), 1<<18)

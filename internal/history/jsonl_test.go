@@ -135,14 +135,14 @@ func TestDecodeRejectsMalformedLines(t *testing.T) {
 		{"a missing node", change(`,"node":"n1"`, ``), `field "node" is missing`},
 		{"an ok get without result", change(`"result":null,`, ``), `field "result" is missing`},
 		{
-			"a result of an unknown get", strings.Replace(change(`"ok"`, `"unknown"`), `"result":null`,
+			"a result on a get with unknown outcome", strings.Replace(change(`"ok"`, `"unknown"`), `"result":null`,
 				`"result":"v"`, 1),
 			`field "result" is not allowed in a get with outcome unknown`,
 		},
 		{"a get with a value", change(`"op":1`, `"op":1,"value":"x"`), `field "value" is not allowed`},
 		{"swapped on a get", change(`"op":1`, `"op":1,"swapped":true`), `field "swapped" is not allowed`},
 		{
-			"swapped on a cas that is unknown",
+			"swapped on a cas with unknown outcome",
 			`{"op":1,"client":2,"key":"k","kind":"cas","value":"a","expect":null,"swapped":true,"outcome":"unknown","due_ns":1,"call_ns":2,"return_ns":3,"node":"n1"}`, `field "swapped" is not allowed`,
 		},
 		{"a put without value", `{"op":1,"client":2,"key":"k","kind":"put","outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":"n1"}`, `field "value" is missing`},
@@ -154,32 +154,32 @@ func TestDecodeRejectsMalformedLines(t *testing.T) {
 		{"a kind that is null", change(`"get"`, `null`), `kind: column`},
 		{"no outcome", change(`"ok"`, `""`), `outcome "" is not ok, fail or unknown`},
 		{"another phase", change(`"node":"n1"`, `"node":"n1","phase":"Final"`), `phase "Final" is not "final"`},
-		{"a time before the start", change(`"call_ns":2`, `"call_ns":-2`), "call_ns -2"},
+		{"a negative call time", change(`"call_ns":2`, `"call_ns":-2`), "call_ns -2"},
 		{"another outcome", change(`"ok"`, `"error"`), `outcome "error"`},
-		{"a number as text", change(`"op":1`, `"op":"1"`), "want an integer"},
+		{"a string in a numeric field", change(`"op":1`, `"op":"1"`), "want an integer"},
 		{"a fraction", change(`"op":1`, `"op":1.5`), "want an integer"},
 		{"an exponent", change(`"op":1`, `"op":1e3`), "want an integer"},
 		{"a leading zero", change(`"op":1`, `"op":01`), "want an integer"},
 		{"a number beyond 64 bits", change(`"op":1`, `"op":9223372036854775808`), "too large"},
-		{"a text as number", change(`"key":"k"`, `"key":7`), `want '"'`},
+		{"a number in a string field", change(`"key":"k"`, `"key":7`), `want '"'`},
 		{
 			"unpaired surrogate", change(`"result":null`, `"result":"\\\ud83d\ude00\ud83d"`),
 			"result: column 53: unpaired surrogate",
 		},
 		{
-			"half a character before another one", change(`"result":null`, `"result":"\udc80\u0041"`),
+			"a lone low surrogate before another escape", change(`"result":null`, `"result":"\udc80\u0041"`),
 			"unpaired surrogate",
 		},
-		{"a client without a number", change(`"client":2`, `"client":-1`), "client: -1 is negative"},
+		{"a negative client number", change(`"client":2`, `"client":-1`), "client: -1 is negative"},
 		{
-			"an answer at the end of time", change(`"return_ns":3`, `"return_ns":9223372036854775807`),
+			"a successful reply at the maximum time", change(`"return_ns":3`, `"return_ns":9223372036854775807`),
 			"return_ns means never",
 		},
 		{"text that is not UTF-8", change(`"key":"k"`, "\"key\":\"\xff\""), "not UTF-8"},
 		{"a control character", change(`"key":"k"`, "\"key\":\"\x01\""), "control character"},
 		{"a broken escape", change(`"key":"k"`, `"key":"\u12"`), "key: column"},
 		{"trailing data after the object", good + "{}", "after the operation"},
-		{"a comma too many", change(`"op":1,`, `"op":1,,`), `want '"'`},
+		{"an extra comma", change(`"op":1,`, `"op":1,,`), `want '"'`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := Decode([]byte(tt.line))
@@ -216,12 +216,12 @@ func TestReadErrorsIncludeLineNumber(t *testing.T) {
 	}{
 		{"an empty file", "", 0, ""},
 		{"two good lines", good + good, 2, ""},
-		{"the last line without newline but whole", good + strings.TrimSuffix(good, "\n"), 2, ""},
-		{"a torn last line", good + good + good[:30], 2, "line 3: the file is truncated in this line"},
+		{"a complete last line without a newline", good + strings.TrimSuffix(good, "\n"), 2, ""},
+		{"a truncated last line", good + good + good[:30], 2, "line 3: the file is truncated in this line"},
 		{"a bad last line without newline", good + "{}", 1, `line 2: field "op" is missing`},
 		{"a bad line in the middle", good + "{}\n" + good, 1, `line 2: field "op" is missing`},
 		{"a blank line", good + "\n" + good + "{}", 2, "line 4: "},
-		{"a line without end", good + strings.Repeat("x", MaxLine+1<<20), 1, "line 2: longer than 16 MiB"},
+		{"a line over the length limit", good + strings.Repeat("x", MaxLine+1<<20), 1, "line 2: longer than 16 MiB"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := 0

@@ -30,16 +30,16 @@ func TestMalformedOperationIsRejectedInJSONAndBinaryFormat(t *testing.T) {
 		damage func(*Op)
 		want   string
 	}{
-		{"nothing", func(*Op) {}, ""},
+		{"valid operation", func(*Op) {}, ""},
 		{"no kind", func(o *Op) { o.Kind = "" }, `kind "" is not`},
 		{"another kind", func(o *Op) { o.Kind = "PUT" }, `kind "PUT" is not`},
 		{"no outcome", func(o *Op) { o.Outcome = "" }, `outcome "" is not`},
 		{"another outcome", func(o *Op) { o.Outcome = "info" }, `outcome "info" is not`},
 		{"another phase", func(o *Op) { o.Phase = "end" }, `phase "end" is not`},
-		{"no client", func(o *Op) { o.Client = -1 }, "is negative"},
+		{"negative client number", func(o *Op) { o.Client = -1 }, "is negative"},
 		{"called before the start", func(o *Op) { o.Call = -1 }, "call_ns -1"},
 		{"returned before it was called", func(o *Op) { o.Return = 1 }, "return_ns 1 before call_ns 2"},
-		{"answered at the end of time", func(o *Op) { o.Return = math.MaxInt64 }, "never"},
+		{"successful reply at the maximum time", func(o *Op) { o.Return = math.MaxInt64 }, "never"},
 	} {
 		op := Op{ID: 7, Client: 1, Key: "k", Kind: Put, Value: stringPtr("v7"), Outcome: OK, Due: 1, Call: 2, Return: 3, Node: "n1"}
 		tt.damage(&op)
