@@ -22,7 +22,7 @@ type AuditSpec struct {
 	EveryWrite bool `json:"every_write,omitempty"`
 	// Lagging is set if reads may be stale, so that an old value does not prove a loss; see [versionTracker].
 	Lagging bool `json:"lagging,omitempty"`
-	// Converge makes the final reads retry until they return the latest value. It requires Lagging.
+	// Converge makes the final reads retry until they return the latest value. It requires [AuditSpec.Lagging].
 	Converge bool `json:"converge,omitempty"`
 }
 
@@ -51,7 +51,7 @@ const (
 type lossAudit struct {
 	AuditSpec
 	writesToLeader bool            // each client sends all writes to one leader
-	versions       *versionTracker // nil unless Lagging is set
+	versions       *versionTracker // nil unless the store's reads may be stale
 	epoch          atomic.Uint32
 	// auditedEpochs holds, by key number, the epoch in which the key was last audited. It is empty if the workload has
 	// no audit reads.

@@ -25,7 +25,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// A fakeStore is an in-memory target. If intercept is set, it runs first for each request and may delay the request or
+// A store is a fake in-memory target. If intercept is set, it runs first for each request and may delay the request or
 // supply its reply.
 type store struct {
 	mu        sync.Mutex
