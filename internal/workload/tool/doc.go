@@ -1,9 +1,10 @@
-// Package tool runs the user's load tool in the clients' namespace and records its requests as a history.
+// Package tool runs the user's load tool in the clients' network namespace and records its requests as a history.
 //
 // The requests come from the tool's output if it has measurements (output.go). Otherwise they are inferred from the
-// alternation of requests and replies in the TCP traffic on the clients' link (link.go). Both sources yield operations
-// with the same common fields as the load generator, without keys or values. Interval summaries have no percentiles, so
-// the round trips on the link are recorded in addition to them.
+// alternation of requests and replies in the TCP traffic that is captured on the clients' network link (link.go). Both
+// sources yield operations with the same common fields as the load generator, but without keys or values. Some tools
+// print only a summary for each interval. Such summaries have no percentiles, so the captured round trips are recorded
+// in addition to them.
 package tool
 
 import (
@@ -12,14 +13,17 @@ import (
 	"brownout/internal/history"
 )
 
-// A request is one observed request. Its times count from any fixed origin.
+// A request is one request of the load tool, as seen in its output or in its network traffic. Its times count from any
+// fixed origin.
 type request struct {
 	due, call, done time.Duration
 	outcome         history.Outcome
 	err             string
 	node            string
 	client          int
-	fromSummary     bool // derived from an interval summary
-	noLatency       bool // derived from a summary that has no mean latency
-	supplementary   bool // a round trip on the link that only supplements the summaries with its latency
+	fromSummary     bool // the request was derived from a line that summarizes an interval
+	noLatency       bool // the summary that the request was derived from has no mean latency
+	// supplementary marks a captured round trip that is recorded only for its latency, because the tool's summaries
+	// already count the request.
+	supplementary bool
 }

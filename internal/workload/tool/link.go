@@ -14,19 +14,22 @@ const (
 	// replyIdleTimeout is how long a node must send nothing for its reply to count as complete, if the client sends no
 	// further request.
 	replyIdleTimeout = 250 * time.Millisecond
-	// promptCloseWindow is how soon after its last data a client closes a connection if it expects no reply.
+	// promptCloseWindow is the longest time between a client's last data and its closing of the connection for which
+	// the client is assumed to have expected no reply.
 	promptCloseWindow = 20 * time.Millisecond
-	// maxCloseMessageSize is the size up to which a message may merely announce a close, as in PostgreSQL and MySQL.
+	// maxCloseMessageSize is the size in bytes up to which a client's message may merely announce that the client will
+	// close the connection, as in PostgreSQL and MySQL.
 	maxCloseMessageSize = 8
-	// deadConnTimeout is how long a closed or never established connection is tracked.
+	// deadConnTimeout is how long a connection that is closed or was never established stays tracked.
 	deadConnTimeout = 3 * time.Minute
 )
 
 // A linkTracker infers requests from the alternating directions of TCP traffic, without knowing the protocol. A request
 // begins with the client's first new byte. It ends with the node's last new byte before the client's next request.
 type linkTracker struct {
-	nodes   map[netip.Addr]string
-	timeout time.Duration // a request that is unanswered for longer at the end counts as an error
+	nodes map[netip.Addr]string
+	// timeout is the age from which a request that is still unanswered when tracking ends counts as an error.
+	timeout time.Duration
 	emit    func(request)
 
 	conns       map[[2]netip.AddrPort]*conn // keyed by the client's and the node's address
@@ -34,7 +37,7 @@ type linkTracker struct {
 	multiplexed bool
 }
 
-// A conn is the tracked state of one TCP connection from the tool to a node.
+// A trackedConn is the state of one observed TCP connection from the tool to a node.
 type conn struct {
 	number        int
 	node          string
@@ -48,7 +51,9 @@ type conn struct {
 	clientSeq uint32 // sequence number of the next new byte from the client
 	nodeSeq   uint32 // sequence number of the next new byte from the node
 	acked     uint32 // highest acknowledgement number from the client
-	gapEnd    uint32 // end of the latest gap in the node's bytes; the gap is open while acked is before it
+	// gapEnd is the sequence number at which the latest missing range of the node's bytes ends. The range is still
+	// missing while acked is before gapEnd.
+	gapEnd uint32
 
 	pending     bool // a request is in progress
 	answered    bool
@@ -72,7 +77,7 @@ func (l *linkTracker) add(s segment, out bool) {
 	switch node, known := l.nodes[key[1].Addr()]; {
 	case out && s.flags&(syn|ack) == syn && known:
 		if c != nil && c.isn == s.seq {
-			return // a retransmitted SYN
+			return // This is a retransmitted SYN.
 		}
 		if c != nil {
 			l.abandon(c, s.at)
@@ -85,7 +90,7 @@ func (l *linkTracker) add(s segment, out bool) {
 	}
 }
 
-// fromClient processes a segment from the client, and reports whether the connection has ended.
+// handleClientSegment processes a segment from the client, and reports whether the connection has ended.
 func (l *linkTracker) fromClient(c *conn, s segment) (over bool) {
 	if !c.established {
 		if s.flags&rst != 0 { // the client gave up before the node's SYN arrived
@@ -118,6 +123,8 @@ func (l *linkTracker) fromClient(c *conn, s segment) (over bool) {
 	return s.flags&rst != 0
 }
 
+// establish marks the handshake as complete at the given time. next is the sequence number of the node's first byte of
+// data.
 func (c *conn) establish(at time.Duration, next uint32) {
 	c.established = true
 	c.handshakeTime = at - c.openedAt
@@ -197,8 +204,8 @@ func (l *linkTracker) fromNode(c *conn, s segment) (over bool) {
 	return true
 }
 
-// errorReply marks the request in progress as failed. If there is none, the error is recorded as a separate request:
-// the node has refused a new connection, or has answered a pipelined request late.
+// recordErrorReply marks the request in progress as failed. If no request is in progress, it records the error as a
+// separate request: the node has refused a new connection, or has answered a pipelined request late.
 func (l *linkTracker) errorReply(c *conn, at time.Duration, why string) {
 	switch {
 	case c.pending:
@@ -220,7 +227,7 @@ func (l *linkTracker) finish(c *conn) {
 	l.emit(c.current)
 }
 
-// fail ends a request that was sent and not answered, with an unknown outcome.
+// failRequest ends a request that was sent and not answered, and gives it an unknown outcome.
 func (l *linkTracker) fail(c *conn, at time.Duration, why string) {
 	c.pending = false
 	c.current.done = at
@@ -235,8 +242,8 @@ func (l *linkTracker) emitConnectFailure(c *conn, at time.Duration, why string) 
 	})
 }
 
-// abandon emits the last request of a connection that is no longer observed. An unanswered request that has not reached
-// the timeout is left out.
+// flushConn emits the last request of a connection that is idle or no longer observed. It leaves out an unanswered
+// request that has not reached the timeout.
 func (l *linkTracker) abandon(c *conn, at time.Duration) {
 	switch {
 	case !c.established && at-c.openedAt > l.timeout:
@@ -248,8 +255,8 @@ func (l *linkTracker) abandon(c *conn, at time.Duration) {
 	}
 }
 
-// expire emits the requests whose replies are complete, and stops tracking dead connections. If all is set, it ends
-// every connection.
+// flushIdleConns emits the requests whose replies are complete, and stops tracking dead connections. If all is set, it
+// ends every connection.
 func (l *linkTracker) expire(now time.Duration, all bool) {
 	var due [][2]netip.AddrPort
 	dead := func(c *conn) bool {
@@ -271,7 +278,7 @@ func (l *linkTracker) expire(now time.Duration, all bool) {
 	}
 }
 
-// isTLSAlert recognizes a close_notify: an alert record, or a TLS 1.3 record of that size.
+// isTLSAlert reports whether head looks like a TLS close_notify: an alert record, or a TLS 1.3 record of that size.
 func isTLSAlert(head []byte) bool {
 	return bytes.HasPrefix(head, []byte{21, 3, 3, 0}) || bytes.HasPrefix(head, []byte{23, 3, 3, 0, 19})
 }

@@ -17,15 +17,17 @@ var (
 	nodeAddr   = netip.MustParseAddrPort("10.77.0.1:5432")
 )
 
-// replay feeds a connection to a link and returns its requests as "due call done outcome error", in ms. Each segment is
-// "ms direction flags offset acked payload": > is from the client, and offsets count from the first byte of data.
+// replaySegments feeds the segments of one connection to a [linkTracker], and returns the inferred requests as "due
+// call done outcome error", with times in ms. The script separates segments by semicolons. Each segment is "ms
+// direction flags offset acked payload", where the direction > means from the client, and offsets count from the first
+// byte of data.
 func replay(t *testing.T, script string) (got []string) {
 	t.Helper()
 	l := newLinkTracker(map[netip.Addr]string{nodeAddr.Addr(): "n1"}, time.Second, func(r request) {
 		got = append(got, strings.TrimSpace(fmt.Sprintln(
 			r.due.Milliseconds(), r.call.Milliseconds(), r.done.Milliseconds(), r.outcome, r.err)))
 	})
-	const base = math.MaxUint32 - 3 // sequence numbers wrap around
+	const base = math.MaxUint32 - 3 // base is so high that the sequence numbers wrap around.
 	for line := range strings.SplitSeq(script, ";") {
 		var ms, offset, acked int
 		var direction, flags, payload string

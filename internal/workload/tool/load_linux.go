@@ -25,22 +25,25 @@ import (
 )
 
 const (
-	pollInterval      = 10 * time.Millisecond
-	quietPollInterval = 50 * time.Millisecond // used while the tool works and sends few packets
-	quietPacketLimit  = 50                    // a poll with fewer packets counts as quiet
+	pollInterval = 10 * time.Millisecond
+	// quietPollInterval replaces pollInterval while the tool is working and sends few packets.
+	quietPollInterval = 50 * time.Millisecond
+	quietPacketLimit  = 50 // a poll that captures fewer packets than this counts as quiet
 	progressInterval  = 500 * time.Millisecond
 
-	// A process counts as working once it has run for minWorkingTime and a request has succeeded.
+	// A process of the tool counts as working once it has run for minWorkingTime and one of its requests has succeeded.
 	minWorkingTime   = 500 * time.Millisecond
-	maxStartAttempts = 6                // processes that may fail before the timeline starts
+	maxStartAttempts = 6                // maxStartAttempts is how often the tool may exit before it first works.
 	startTimeout     = 30 * time.Second // limits the wait for the first successful request
 
-	minBackoff         = 100 * time.Millisecond
-	maxBackoff         = time.Second
-	stopGrace          = time.Second
-	lastSummaryTimeout = 15 * time.Second // limits the wait for the summary that covers the end of the timeline
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = time.Second
+	stopGrace  = time.Second
+	// lastSummaryTimeout limits the wait for the tool's summary line that covers the end of the timeline.
+	lastSummaryTimeout = 15 * time.Second
 
-	minRestartGap      = 100 * time.Millisecond // shorter restarts are not recorded as stalls
+	// minRestartGap is the shortest pause between two processes of the tool that is recorded as a stall of the load.
+	minRestartGap      = 100 * time.Millisecond
 	maxRestartGaps     = 5000
 	maxCleanExitEvents = 20 // limits the events for exits with code 0; the report counts all exits
 	linkDevice         = "eth0"
@@ -58,7 +61,7 @@ type Options struct {
 	Command func(left time.Duration) Command
 }
 
-// A FailedError reports a tool that never worked.
+// A FailedError reports a load tool that never started to complete requests.
 type FailedError struct{ Why, Output string }
 
 func (e *FailedError) Error() string { return "the load tool " + e.Why + e.Excerpt().String() }
@@ -66,20 +69,21 @@ func (e *FailedError) Error() string { return "the load tool " + e.Why + e.Excer
 // Excerpt returns the end of the tool's output, which the error message quotes.
 func (e *FailedError) Excerpt() run.Excerpt { return run.Excerpt{Source: run.Output, Tail: e.Output} }
 
-// A Load keeps a tool running and measures it.
+// A Load runs the user's load tool, restarts it when it exits, and records its requests.
 type Load struct {
 	Options
 	origin time.Time
 	parser *parser // nil if the output is ignored
 	log    *boundedLog
-	socket *capture.Socket // nil once the tool's output supplies the latency of each request
+	// socket captures the tool's traffic. It is nil once the tool's output supplies the latency of each request.
+	socket *capture.Socket
 	link   *linkTracker
 	cancel context.CancelFunc
 	ready  chan struct{} // closed when the tool first counts as working
 	done   chan struct{} // closed when the tool has stopped and failure is set
 	finish func() error
 
-	meter       // its mutex also guards the fields below
+	meter       // the recorder's mutex also guards the fields below
 	failure     error
 	report      run.Tool
 	restartGaps []run.Still
@@ -93,15 +97,18 @@ type Load struct {
 	lines     *lineWriter
 	startedAt time.Duration
 	restartAt time.Duration
-	gapStart  time.Duration // time of an exit that the target did not cause; 0 if there is none
+	// gapStart is the time at which the tool exited cleanly after successful requests, so that the target did not cause
+	// the pause that follows. It is 0 if there is no such pause.
+	gapStart  time.Duration
 	backoff   time.Duration
 	exitCount int
 	working   bool
 	paused    bool
 }
 
-// Start starts the tool and returns once it completes requests, so that its start-up is not part of the timeline. If it
-// never does, the error is a [*FailedError]. The caller must call [Load.Finish] unless the load is nil.
+// Start starts the tool and returns once the tool completes requests, so that its start-up is not part of the timeline.
+// If the tool never completes a request, the error is a [*FailedError]. The caller must call [Load.Finish] unless the
+// returned load is nil.
 func Start(ctx context.Context, o Options) (*Load, error) {
 	l := &Load{Options: o, origin: time.Now(), ready: make(chan struct{}), done: make(chan struct{})}
 	l.path = filepath.Join(o.Dir, run.SpoolFile)
@@ -134,6 +141,7 @@ func Start(ctx context.Context, o Options) (*Load, error) {
 	}
 }
 
+// openLogAndCapture creates the tool's log file and the spool, and starts the packet capture.
 func (l *Load) open() error {
 	file, err := os.Create(filepath.Join(l.Dir, run.LoadLogFile))
 	if err != nil {
@@ -155,7 +163,7 @@ func (l *Load) open() error {
 
 func (l *Load) now() time.Duration { return time.Since(l.origin) }
 
-// supervise polls the link and restarts the tool until the timeline or ctx ends.
+// supervise reads the captured packets and restarts the tool whenever it exits, until the timeline or ctx ends.
 func (l *Load) supervise(ctx context.Context) {
 	defer close(l.done)
 	fastTick := time.Tick(pollInterval)
@@ -208,6 +216,8 @@ func (l *Load) isFinished(now time.Duration) bool {
 		now-l.end >= min(2*l.medianInterval(), lastSummaryTimeout))
 }
 
+// readCapturedPackets passes the packets that were captured since the last call to the link tracker. It stops the
+// capture instead if the tool's output supplies each request.
 func (l *Load) readLink() error {
 	if l.source == run.FromRequests {
 		l.closeLink()
@@ -226,12 +236,12 @@ func (l *Load) readLink() error {
 func (l *Load) closeLink() {
 	if l.socket != nil {
 		l.report.Dropped = int64(l.socket.Lost())
-		_ = l.socket.Close() // the socket was only read from
+		_ = l.socket.Close() // Ignore the error: the socket was only read from.
 		l.socket = nil
 	}
 }
 
-// updateProgress updates the live metrics and flushes the spool.
+// updateProgress updates the live metrics and flushes the recorded requests to disk.
 func (l *Load) updateProgress(now time.Duration) error {
 	l.link.expire(now, false)
 	l.progress = l.live.Turn()
@@ -245,7 +255,8 @@ func (l *Load) updateProgress(now time.Duration) error {
 	return l.flush()
 }
 
-// keepRunning starts the tool when it is due, and handles its exit.
+// keepRunning starts the tool if its start or restart is due, and handles its exit. It also pauses and resumes the tool
+// if the load runs in time slices.
 func (l *Load) keepRunning(now time.Duration) error {
 	if l.process == nil {
 		if now < l.restartAt {
@@ -285,8 +296,8 @@ func (l *Load) startupError(why string) error {
 	return &FailedError{Why: why}
 }
 
-// markWorking records that the current process completes requests. It also records the gap since a clean exit as a
-// stall.
+// markWorking records that the current process completes requests. If the previous process exited cleanly, it also
+// records the pause between the two processes as a stall.
 func (l *Load) markWorking() {
 	if !l.working {
 		close(l.ready)
@@ -303,7 +314,7 @@ func (l *Load) markWorking() {
 func (l *Load) launch(now time.Duration) error {
 	l.mu.Lock()
 	left := l.Length
-	if l.zero != never && l.end != never { // a load without an end passes its whole length to each start
+	if l.zero != never && l.end != never { // If the load has no end, each start of the tool gets the whole length.
 		left = max(left-(now-l.zero), 0)
 	}
 	l.mu.Unlock()
@@ -369,7 +380,7 @@ func (l *Load) handleExit() error {
 	return nil
 }
 
-// Run records the tool's requests from the clock's zero until the end of the timeline or of ctx, and stops the tool.
+// Run records the tool's requests from time 0 of the clock c until the timeline or ctx ends, and then stops the tool.
 func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) {
 	l.mu.Lock()
 	l.zero = c.Time(0).Sub(l.origin)

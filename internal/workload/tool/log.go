@@ -11,7 +11,7 @@ import (
 	"brownout/internal/escape/secret"
 )
 
-// Bounds of a command's output.
+// Limits on how much of a command's output is kept.
 const (
 	logHeadSize   = 4 << 20  // bytes kept from the start
 	logTailSize   = 64 << 10 // bytes kept from the end
@@ -79,7 +79,8 @@ func (l *boundedLog) Close() error {
 	return l.w.Close()
 }
 
-// A lineWriter calls line for each line of its input. A carriage return ends a line, too; a long line is cut.
+// A lineWriter calls onLine for each line of its input. A carriage return also ends a line, and a line that is longer
+// than maxLineLength is truncated.
 type lineWriter struct {
 	onLine  func([]byte)
 	partial []byte

@@ -14,33 +14,38 @@ import (
 
 const never = time.Duration(math.MaxInt64)
 
-// A meter records the requests of one source. It starts with the link, and switches permanently to the tool's output at
-// the first line with measurements. If the output has only interval summaries, it also keeps recording the link. Its
-// times count from the creation of the [Load].
+// A requestRecorder records the tool's requests from one source. It starts with the captured network traffic, and
+// switches permanently to the tool's output at the first line with measurements. If the output has only interval
+// summaries, it also keeps recording the captured round trips. Its times count from the creation of the [Load].
 type meter struct {
-	mu        sync.Mutex
-	path      string
-	spool     *spool
-	err       error
-	source    run.Source
-	zero, end time.Duration // start and end of the timeline; both are never until it starts
+	mu     sync.Mutex
+	path   string
+	spool  *spool
+	err    error
+	source run.Source
+	// timelineStart and timelineEnd bound the period whose requests are recorded. Both are never until the timeline
+	// starts.
+	zero, end time.Duration
 
 	counts        run.LoadData
 	live          workload.Meter
 	intervals     []time.Duration
 	lastSummaryAt time.Duration // when the latest summary arrived
 
-	roundTrips    int64         // number of round trips on the link since the latest summary
+	roundTrips    int64         // the number of captured round trips since the latest summary
 	roundTripTime time.Duration // total duration of those round trips
-	meanRoundTrip time.Duration // mean round trip in the latest interval that had any; 0 before that
-	usedLinkMean  bool          // a summary used meanRoundTrip as its latency
+	// meanRoundTrip is the mean duration of the captured round trips in the latest interval that had any. It is 0
+	// before that.
+	meanRoundTrip time.Duration
+	usedLinkMean  bool // a summary used meanRoundTrip as its latency
 
-	succeeded int           // successful requests of the current process, also outside the timeline
+	// succeeded counts the successful requests of the tool's current process, including those outside the timeline.
+	succeeded int
 	firstCall time.Duration // call time of the first of those requests
 	lastError string
 }
 
-// add records a request; the caller holds the lock.
+// add records a request from the given source. The caller must hold m.mu.
 func (m *meter) add(source run.Source, r request) {
 	if source == run.FromLink {
 		m.roundTrips++
@@ -83,8 +88,8 @@ func (m *meter) add(source run.Source, r request) {
 	}
 }
 
-// switchSource switches from the link to the tool's output. The round trips recorded so far are kept only if the output
-// consists of summaries.
+// switchSource switches from the captured traffic to the tool's output. The round trips recorded so far are kept only
+// if the output consists of summaries.
 func (m *meter) switchSource(source run.Source) {
 	if source == m.source || m.err != nil {
 		return
@@ -106,7 +111,8 @@ func (m *meter) switchSource(source run.Source) {
 func (m *meter) addLine(p *parser, text []byte, at time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// A summary that first appears after the end covers the whole run, and is less informative than the link.
+	// A summary that first appears after the end of the timeline covers the whole run, and is less informative than the
+	// captured traffic.
 	final := at >= m.end && m.source == run.FromLink
 	if m.roundTrips > 0 {
 		m.meanRoundTrip = m.roundTripTime / time.Duration(m.roundTrips)
@@ -133,11 +139,12 @@ func (m *meter) addLine(p *parser, text []byte, at time.Duration) {
 	}
 }
 
-// maxDroppedShare is the share of packets that the capture may drop before the link's percentiles are omitted from a
-// report of summaries.
+// maxDroppedShare is the share of packets that the capture may drop. If it drops more and the tool prints summaries,
+// the report omits the latency percentiles from the captured traffic.
 const maxDroppedShare = 0.001
 
-// completeReport adds the sources of the measurements to the report t of a capture.
+// completeReport fills in the fields of t that describe the source of the measurements. t must already hold the packet
+// counts of the capture.
 func (m *meter) completeReport(t run.Tool) run.Tool {
 	t.Source = m.source
 	t.Interval = int64(m.medianInterval())

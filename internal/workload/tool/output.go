@@ -21,8 +21,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// Measurements returns the names of the fields that a line of output can have. A line with rate or count summarizes an
-// interval; any other line is one request.
+// Measurements returns the names of the fields that can be extracted from a line of the tool's output. A line with rate
+// or count summarizes an interval; any other line is one request.
 func Measurements() []string {
 	return []string{
 		"latency", "latency_ns", "latency_us", "latency_ms", "latency_s", "error", "ok", "status", "start", "end",
@@ -46,19 +46,22 @@ const (
 	maxRate    = 2e6
 )
 
-// A parser turns a tool's lines into requests.
+// An outputParser turns the lines that a load tool prints into requests.
 type parser struct {
 	regex *regexp.Regexp
 	keys  map[string]string // the JSON path of each measurement
 	where map[string]string // the value that a line must have at each JSON path
 
-	trustsOK   bool // the ok field overrides the status, because the tool has already judged it
+	// trustsOK is set if a line's ok field overrides its status, because the tool has already decided whether the
+	// status is an error.
+	trustsOK   bool
 	countsOnly bool // the tool's summaries have no latency
 
 	intervalStart time.Duration // when the previous summary arrived, or the tool started
-	elapsed       float64       // elapsed_s of the previous summary
-	summaryNumber int           // number of the previous summary, which is the client number of its requests
-	carry         float64       // fraction of a request that rounding left over
+	elapsed       float64       // the elapsed_s field of the previous summary
+	// summaryNumber counts the summaries so far. The requests of a summary get its number as their client number.
+	summaryNumber int
+	carry         float64 // fraction of a request that rounding left over
 }
 
 // CheckOutput returns an error if a description of a tool's output cannot yield measurements.
@@ -117,7 +120,7 @@ var nonMeanLabel = sync.OnceValue(func() *regexp.Regexp {
 // labelField is the name of an internal field that holds the text before a line's latency, or the latency's JSON path.
 const labelField = "label"
 
-// restart prepares for the output of a new process.
+// reset prepares the parser for the output of a new process that starts at the given time.
 func (p *parser) restart(at time.Duration) {
 	p.intervalStart = at
 	p.elapsed = 0
@@ -161,7 +164,7 @@ func (p *parser) fields(line []byte) map[string]string {
 	return out
 }
 
-// hasMeasurements reports whether a JSON line has measurements.
+// hasMeasurements reports whether a JSON line passes the configured filter, so that measurements are taken from it.
 func (p *parser) hasMeasurements(object map[string]any) bool {
 	for path, want := range p.where {
 		if fmt.Sprint(valueAt(object, path)) != want {
@@ -242,7 +245,8 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 		delete(f, "status")
 	}
 	r := request{done: at, outcome: history.OK, err: failureReason(f), node: strings.ToValidUTF8(f["node"], "")}
-	// An ordinary JSON log line may also have an error field, so that field alone does not make a request.
+	// An ordinary JSON log line may also have an error field, so a line with only that field does not count as a
+	// request.
 	if !hasLatency && (r.err == "" || (f["ok"] == "" && p.regex == nil)) {
 		return 0
 	}

@@ -21,8 +21,8 @@ func TestParserConvertsOutputLinesToRequests(t *testing.T) {
 	progress := plan.Output{Regex: `(?P<elapsed_s>[\d.]+) s, (?P<rate>[\d.]+) tps, lat (?P<latency_ms>[\d.]+) ms`}
 	for _, tt := range []struct {
 		output plan.Output
-		line   string // arrives at 10 s
-		want   string // "due done outcome;" in ms
+		line   string // a line of output, which arrives at the time 10 s
+		want   string // the expected requests, each as "due done outcome;" with times in ms
 	}{
 		{line: `{"latency_ms":2}`, want: "9998 10000 ok;"},
 		{line: `{"latency":"1.5s","status":200}`, want: "8500 10000 ok;"},

@@ -24,7 +24,8 @@ const (
 	ack = 1 << 4
 )
 
-// snapLength covers the largest frame, because an error can be anywhere in a reply.
+// snapLength is the number of bytes captured of each frame. It covers the largest frame, because an error can be
+// anywhere in a reply.
 const snapLength = 65 << 10
 
 // parseFrame reads an Ethernet frame, which may be truncated. It returns false unless the frame carries TCP.

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// Values holds the values of the placeholders that only load tools and checks can use.
+// Values holds the values of the placeholders, such as {leader} and {duration}, that only the commands of load tools
+// and checks can use.
 type Values struct {
 	Leader, LeaderIP string // the leader's name and address
 	Port             int

@@ -18,7 +18,7 @@ func TestPresetsParseRecordedToolOutput(t *testing.T) {
 	for _, tt := range []struct {
 		tool, file string
 		ok, failed int
-		first      time.Duration // latency of the first request; 0 if it must come from the link
+		first      time.Duration // the latency of the first request; 0 if the output has no mean latency
 	}{
 		{"pgbench", "pgbench.txt", 205, 0, 4113 * time.Microsecond},
 		{"pgbench", "pgbench-failures.txt", 592, 273 + 10, 2800 * time.Microsecond},

@@ -22,29 +22,30 @@ import (
 	"brownout/internal/undo"
 )
 
-// Helper is the argument that makes brownout run [InitMain].
+// Helper is the hidden subcommand that makes brownout run [InitMain].
 const Helper = "_command"
 
 // NotStarted is the exit code of a command that could not be executed, as in a shell.
 const NotStarted = 127
 
-// fdControl is the init process's end of a pipe from the supervisor. Each byte on it is the number of a signal to send
-// to all processes of the command.
+// fdControl is the file descriptor of the init process's end of a pipe from the supervisor. Each byte on the pipe is
+// the number of a signal to send to all processes of the command.
 const fdControl = 3
 
-// A Shell starts commands in the clients' network namespace, with the host's files.
+// A Shell starts commands in the clients' network namespace. The commands see the host's file system.
 type Shell struct {
-	Exe   string // this binary
+	Exe   string // the path of the brownout executable
 	Run   string // the run's short id, which marks the processes for cleanup
 	Dir   string // working directory
 	Hosts string // file that replaces /etc/hosts
 	NetNS *os.File
 }
 
-// A Command is a program with its arguments, and its environment variables beyond the supervisor's.
+// A Command is a program with its arguments, and the environment variables that it gets in addition to the
+// supervisor's.
 type Command struct{ Argv, Env []string }
 
-// A MissingError reports a command whose program this host lacks.
+// A MissingError reports a command whose program is not installed on this host.
 type MissingError struct {
 	Path string // the command's position in the scenario, such as checks[0]
 	Err  error
@@ -61,11 +62,11 @@ type process struct {
 	code    int
 
 	mu      sync.Mutex
-	usedCPU time.Duration // CPU time as last read
+	usedCPU time.Duration // the highest reading of the CPU time so far
 }
 
-// start starts a command. If terminal is set, its output goes through a pseudo-terminal, which makes C programs flush
-// each line.
+// start starts a command. If terminal is set, the command's output goes through a pseudo-terminal, which makes C
+// programs flush each line.
 func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) {
 	owner, err := undo.Self(s.Run)
 	if err != nil {

@@ -9,13 +9,14 @@ import (
 	"strings"
 )
 
-// A protocol splits a node's bytes into messages.
+// A protocol splits the bytes that a node sends into the messages of one wire protocol.
 type protocol interface {
-	// read describes the message at the start of b, which is not empty and may end before or after the message.
+	// parseMessage describes the message at the start of b. b is not empty, and may end before or after the message
+	// ends.
 	read(b []byte) message
 }
 
-// A message is a part of a reply.
+// A message describes one protocol message. A reply consists of one or more messages.
 type message struct {
 	size      int    // 0 if more bytes are needed; negative if the bytes are not of this protocol
 	failure   string // the error text, if the message is an error
@@ -24,7 +25,8 @@ type message struct {
 
 var malformed = message{size: -1}
 
-// protocolOfRequest recognizes PostgreSQL's startup message and a RESP command. It returns nil for anything else.
+// protocolOfRequest returns the constructor of the protocol that a client's first bytes belong to. It recognizes
+// PostgreSQL's startup message and a Redis (RESP) command, and returns nil for anything else.
 func protocolOfRequest(b []byte) func() protocol {
 	switch {
 	case len(b) > 8 && int(binary.BigEndian.Uint32(b)) == len(b) && hasPrefix(b[4:], "\x00\x03\x00"):
@@ -35,7 +37,8 @@ func protocolOfRequest(b []byte) func() protocol {
 	return nil
 }
 
-// protocolOfReply recognizes a protocol by the start of a reply or a greeting. It returns nil if there is none.
+// protocolOfReply returns the constructor of the protocol that the start of a reply or of a server's greeting belongs
+// to. It returns nil if it recognizes no protocol.
 func protocolOfReply(b []byte) func() protocol {
 	switch {
 	case hasPrefix(b, "HTTP/1."):
@@ -61,7 +64,8 @@ func hasPrefix(b []byte, prefixes ...string) bool {
 
 func errorText(b []byte) string { return strings.ToValidUTF8(string(b[:min(len(b), 200)]), "") }
 
-// firstLine returns the first line, and its size with the line ending; 0 if the line is not complete.
+// firstLine returns the first line of b, and its size including the line ending. The size is 0 if the line is not
+// complete.
 func firstLine(b []byte) (line []byte, size int) {
 	line, _, complete := bytes.Cut(b, []byte("\n"))
 	if complete {

@@ -7,20 +7,23 @@ import (
 )
 
 const (
-	maxMessageHead = 16 << 10 // bytes buffered to find a message's size; beyond this, parsing has lost sync
-	maxOutOfOrder  = 256      // segments that are kept while an earlier one is missing
+	// maxMessageHead is the most bytes that are buffered to find a message's size. If they do not suffice, the reader
+	// has lost track of the message boundaries.
+	maxMessageHead = 16 << 10
+	maxOutOfOrder  = 256 // maxOutOfOrder is the most segments that are kept while an earlier segment is missing.
 )
 
 // A replyReader finds the error replies in the bytes that a node sends on a connection. It steps through the messages
 // by their lengths, so it finds an error that follows other messages and never mistakes a stored value for an error.
 //
-// While protocol is set, the byte with sequence number next either lies skip bytes before the start of a message, or
-// continues the partial message in head.
+// While protocol is set, the byte with sequence number nextSeq either lies bytesToSkip bytes before the start of a
+// message, or continues the message in partialMessage.
 type replyReader struct {
-	newProtocol  func() protocol // creates the connection's protocol; nil until that is recognized
-	protocol     protocol        // nil after parsing has lost sync, until the next request
-	atReplyStart bool            // the next byte starts a reply
-	bodyless     bool            // the request is an HTTP HEAD
+	newProtocol func() protocol // creates the connection's protocol; nil until that is recognized
+	// protocol is nil from the moment the reader loses track of the message boundaries until the next request.
+	protocol     protocol
+	atReplyStart bool // the next byte starts a reply
+	bodyless     bool // the request is an HTTP HEAD
 
 	next       uint32
 	skip       int
@@ -35,7 +38,7 @@ func (r *replyReader) startRequest(head []byte, received, acked uint32) {
 	if r.newProtocol == nil {
 		r.newProtocol = protocolOfRequest(head)
 	}
-	if r.protocol == nil || seqAfter(acked, r.next) { // if acked is past r.next, the capture missed a segment
+	if r.protocol == nil || seqAfter(acked, r.next) { // If acked is past r.nextSeq, the capture missed a segment.
 		*r = replyReader{newProtocol: r.newProtocol, atReplyStart: true, next: received}
 	}
 	r.bodyless = bytes.HasPrefix(head, []byte("HEAD "))
@@ -76,7 +79,7 @@ func (r *replyReader) bufferOutOfOrder(s segment) {
 	r.outOfOrder = slices.Insert(r.outOfOrder, i, s)
 }
 
-// readInOrder reads the new bytes of a segment that starts at or before r.next.
+// readInOrder reads the new bytes of a segment that starts at or before r.nextSeq, and returns the first error in them.
 func (r *replyReader) readInOrder(s segment) string {
 	old := int(r.next - s.seq)
 	if old >= s.size {

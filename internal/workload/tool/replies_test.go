@@ -31,7 +31,8 @@ var (
 	memcachedBinaryOK = "\x81" + strings.Repeat("\x00", 23)
 )
 
-// In each case the reader recognizes the protocol from request or first, and must then find the error in reply.
+// In each case the reader recognizes the protocol from the request or from the first reply. It must then find the
+// wanted error in the second reply.
 var replyCases = []struct{ name, request, first, reply, want string }{
 	{"prepared statement", pgStartup, pgReady, pgMessage("2", "") + pgMessage("n", "") + pgError + pgReady, "read-only"},
 	{"error after rows", pgStartup, pgReady, pgMessage("D", strings.Repeat("x", 300)) + pgError + pgReady, "read-only"},
@@ -51,7 +52,8 @@ var replyCases = []struct{ name, request, first, reply, want string }{
 	{"MySQL row", "", mysqlPacket(0, "\x0a8.0.1"), mysqlPacket(1, "\x09\xff\x25\x05#70100"), ""},
 }
 
-// readSplitReply reads a reply as two segments, which arrive twice and in the wrong order.
+// readSplitReply splits a reply into two segments at the offset cut, and delivers both twice and in the wrong order. It
+// returns the errors that the reader found.
 func readSplitReply(request, first, reply string, cut int) (failure string, incomplete bool) {
 	var r replyReader
 	r.startRequest([]byte(request), 0, 0)

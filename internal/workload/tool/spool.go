@@ -12,11 +12,12 @@ import (
 	"brownout/internal/history"
 )
 
-// maxLogs limits the number of logs in a spool, and so its memory.
+// maxLogs limits the number of logs in a spool, and thereby the spool's memory use.
 const maxLogs = 10_000
 
-// A spool records requests in any order. A [history.Log] needs ascending call times, so each request goes to the log
-// whose last call is the latest before its own. That takes about as many logs as there are concurrent requests.
+// A spool is a file of recorded requests that accepts them in any order. A [history.Log] needs ascending call times, so
+// each request goes to the log whose last call is the latest before its own. That takes about as many logs as there are
+// concurrent requests.
 type spool struct {
 	file *os.File
 	rec  *history.Recorder
@@ -29,7 +30,7 @@ type spoolLog struct {
 	lastCall int64
 }
 
-// createSpool creates an empty spool, in place of any earlier one.
+// createSpool creates an empty spool file at path, and replaces any earlier file.
 func createSpool(path string) (*spool, error) {
 	f, err := os.Create(path)
 	if err != nil {
@@ -57,14 +58,16 @@ func (s *spool) add(r request) {
 		s.logs = slices.Insert(s.logs, 0, spoolLog{Log: s.rec.Log()})
 	}
 	log := &s.logs[max(i, 0)]
-	// If maxLogs is reached, this may delay the call time, which affects only the service time.
+	// If maxLogs is reached, this may move the call time later. That changes the recorded service time, but not the
+	// latency from the due time.
 	log.lastCall = max(log.lastCall, op.Call)
 	op.Call = log.lastCall
 	op.Return = max(int64(r.done), log.lastCall)
 	log.Add(&op)
 }
 
-// copyAsSupplementary copies the requests of s to another spool, as round trips that supplement that spool's summaries.
+// copyAsSupplementary copies the requests of s to another spool. It marks them as round trips that only supply
+// latencies, because the summaries in that spool count the requests.
 func (s *spool) copyAsSupplementary(to *spool) error {
 	if err := s.rec.End(); err != nil {
 		return err

@@ -11,11 +11,11 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// watchTimeout is how long a request on a watched link may stay unanswered.
+// watchTimeout is how long a request that [Watch] observes may stay unanswered.
 const watchTimeout = time.Second
 
 // Watch records the requests that any program in the namespace ns sends to the nodes on new TCP connections, until ctx
-// ends. The recorded times are on the clock that now reads.
+// ends. The recorded times are on the same clock as the results of the function now.
 func Watch(
 	ctx context.Context, ns *os.File, nodes map[netip.Addr]string, now func() time.Duration, record func(history.Op),
 ) error {
