@@ -32,21 +32,21 @@ type linkTracker struct {
 	timeout time.Duration
 	emit    func(request)
 
-	conns       map[[2]netip.AddrPort]*conn // keyed by the client's and the node's address
-	connCount   int
-	multiplexed bool
+	conns     map[[2]netip.AddrPort]*conn // keyed by the client's and the node's address
+	connCount int
+	sawHTTP2  bool
 }
 
 // A trackedConn is the state of one observed TCP connection from the tool to a node.
 type conn struct {
 	number        int
 	node          string
-	isn           uint32
+	initialSeq    uint32
 	openedAt      time.Duration
 	established   bool
 	handshakeTime time.Duration // duration of the handshake; added to the first request
 	closed        bool          // the client has closed its side, but may still read a reply
-	replies       int
+	replyCount    int
 
 	clientSeq uint32 // sequence number of the next new byte from the client
 	nodeSeq   uint32 // sequence number of the next new byte from the node
@@ -55,7 +55,7 @@ type conn struct {
 	// missing while acked is before gapEnd.
 	gapEnd uint32
 
-	pending     bool // a request is in progress
+	inRequest   bool // a request is in progress
 	answered    bool
 	current     request
 	requestSize int // size of the current request in bytes
@@ -67,8 +67,8 @@ func newLinkTracker(nodes map[netip.Addr]string, timeout time.Duration, emit fun
 	return &linkTracker{nodes: nodes, timeout: timeout, emit: emit, conns: map[[2]netip.AddrPort]*conn{}}
 }
 
-// add processes the next captured segment. out is true for a segment from the client.
-func (l *linkTracker) add(s segment, out bool) {
+// addSegment processes the next captured segment. out is true for a segment from the client.
+func (l *linkTracker) addSegment(s segment, out bool) {
 	key := [2]netip.AddrPort{s.src, s.dst}
 	if !out {
 		key = [2]netip.AddrPort{s.dst, s.src}
@@ -76,25 +76,25 @@ func (l *linkTracker) add(s segment, out bool) {
 	c := l.conns[key]
 	switch node, known := l.nodes[key[1].Addr()]; {
 	case out && s.flags&(syn|ack) == syn && known:
-		if c != nil && c.isn == s.seq {
+		if c != nil && c.initialSeq == s.seq {
 			return // This is a retransmitted SYN.
 		}
 		if c != nil {
-			l.abandon(c, s.at)
+			l.flushConn(c, s.at)
 		}
-		l.conns[key] = &conn{number: l.connCount, node: node, isn: s.seq, clientSeq: s.seq + 1, openedAt: s.at}
+		l.conns[key] = &conn{number: l.connCount, node: node, initialSeq: s.seq, clientSeq: s.seq + 1, openedAt: s.at}
 		l.connCount++
 	case c == nil:
-	case out && l.fromClient(c, s), !out && l.fromNode(c, s):
+	case out && l.handleClientSegment(c, s), !out && l.handleNodeSegment(c, s):
 		delete(l.conns, key)
 	}
 }
 
 // handleClientSegment processes a segment from the client, and reports whether the connection has ended.
-func (l *linkTracker) fromClient(c *conn, s segment) (over bool) {
+func (l *linkTracker) handleClientSegment(c *conn, s segment) (over bool) {
 	if !c.established {
 		if s.flags&rst != 0 { // the client gave up before the node's SYN arrived
-			l.abandon(c, s.at)
+			l.flushConn(c, s.at)
 			return true
 		}
 		c.establish(s.at, s.ack) // the capture missed the node's SYN
@@ -104,21 +104,21 @@ func (l *linkTracker) fromClient(c *conn, s segment) (over bool) {
 	}
 	if seqAfter(c.acked, c.nodeSeq) { // the capture missed a part of the reply, so its end is unknown
 		c.nodeSeq = c.acked
-		c.pending = false
+		c.inRequest = false
 	}
 	if end := s.seq + uint32(s.size); s.size > 0 && seqAfter(end, c.clientSeq) {
 		c.clientSeq = end
 		l.addRequestData(c, s)
 	}
 	if s.flags&(fin|rst) != 0 && !c.closed {
-		unanswered := c.pending && !c.answered && s.at-c.lastSent > promptCloseWindow
-		if unanswered || (c.partlyAnswered() && s.at-c.current.done > replyIdleTimeout) {
-			l.fail(c, s.at, "the tool closed the connection before a reply")
+		unanswered := c.inRequest && !c.answered && s.at-c.lastSent > promptCloseWindow
+		if unanswered || (c.isPartlyAnswered() && s.at-c.current.done > replyIdleTimeout) {
+			l.failRequest(c, s.at, "the tool closed the connection before a reply")
 		}
 		c.closed = true
 	}
 	if s.flags&rst != 0 {
-		l.abandon(c, s.at)
+		l.flushConn(c, s.at)
 	}
 	return s.flags&rst != 0
 }
@@ -131,25 +131,25 @@ func (c *conn) establish(at time.Duration, next uint32) {
 	c.nodeSeq = next
 	c.acked = next
 	c.gapEnd = next
-	c.reader = replyReader{atReplyStart: true, next: next}
+	c.reader = replyReader{atReplyStart: true, nextSeq: next}
 }
 
 // addRequestData processes new bytes from the client. They start a new request unless the current one is still
 // unanswered.
 func (l *linkTracker) addRequestData(c *conn, s segment) {
-	if c.pending && c.answered {
-		l.finish(c)
+	if c.inRequest && c.answered {
+		l.finishRequest(c)
 	}
-	if !c.pending {
+	if !c.inRequest {
 		if isTLSAlert(s.head) {
 			return
 		}
-		l.multiplexed = l.multiplexed || bytes.HasPrefix(s.head, []byte("PRI * HTTP/2"))
+		l.sawHTTP2 = l.sawHTTP2 || bytes.HasPrefix(s.head, []byte("PRI * HTTP/2"))
 		c.current = request{
 			due: s.at - c.handshakeTime, call: s.at, outcome: history.OK, node: c.node,
 			client: c.number,
 		}
-		c.pending = true
+		c.inRequest = true
 		c.answered = false
 		c.requestSize = 0
 		c.handshakeTime = 0
@@ -159,8 +159,8 @@ func (l *linkTracker) addRequestData(c *conn, s segment) {
 	c.lastSent = s.at
 }
 
-// fromNode processes a segment from the node, and reports whether the connection has ended.
-func (l *linkTracker) fromNode(c *conn, s segment) (over bool) {
+// handleNodeSegment processes a segment from the node, and reports whether the connection has ended.
+func (l *linkTracker) handleNodeSegment(c *conn, s segment) (over bool) {
 	if !c.established {
 		if s.flags&rst != 0 {
 			l.emitConnectFailure(c, s.at, "connection refused")
@@ -181,34 +181,34 @@ func (l *linkTracker) fromNode(c *conn, s segment) (over bool) {
 		c.answered = true
 		c.current.done = s.at
 		if failure := c.reader.add(s); failure != "" {
-			l.errorReply(c, s.at, failure)
+			l.recordErrorReply(c, s.at, failure)
 		}
 	}
 	if s.flags&rst == 0 && (s.flags&fin == 0 || seqAfter(end, c.nodeSeq) || seqAfter(c.gapEnd, c.acked)) {
 		return false
 	}
 	expectedClose := c.closed ||
-		(c.requestSize <= maxCloseMessageSize && c.replies > 0 && s.at-c.lastSent <= promptCloseWindow)
+		(c.requestSize <= maxCloseMessageSize && c.replyCount > 0 && s.at-c.lastSent <= promptCloseWindow)
 	switch {
-	case !c.pending:
-	case c.partlyAnswered():
-		l.fail(c, s.at, "the connection ended in the middle of a reply")
+	case !c.inRequest:
+	case c.isPartlyAnswered():
+		l.failRequest(c, s.at, "the connection ended in the middle of a reply")
 	case c.answered:
-		l.finish(c)
+		l.finishRequest(c)
 	case expectedClose:
 	case s.flags&rst != 0:
-		l.fail(c, s.at, "connection reset before a reply")
+		l.failRequest(c, s.at, "connection reset before a reply")
 	default:
-		l.fail(c, s.at, "the node closed the connection before a reply")
+		l.failRequest(c, s.at, "the node closed the connection before a reply")
 	}
 	return true
 }
 
 // recordErrorReply marks the request in progress as failed. If no request is in progress, it records the error as a
 // separate request: the node has refused a new connection, or has answered a pipelined request late.
-func (l *linkTracker) errorReply(c *conn, at time.Duration, why string) {
+func (l *linkTracker) recordErrorReply(c *conn, at time.Duration, why string) {
 	switch {
-	case c.pending:
+	case c.inRequest:
 		c.current.outcome = history.Fail
 		c.current.err = cmp.Or(c.current.err, why)
 	case !c.closed:
@@ -216,20 +216,20 @@ func (l *linkTracker) errorReply(c *conn, at time.Duration, why string) {
 	}
 }
 
-// partlyAnswered reports whether the client waits for the rest of a reply that has no error so far.
-func (c *conn) partlyAnswered() bool {
-	return c.pending && c.answered && !c.closed && c.current.err == "" && c.reader.incomplete()
+// isPartlyAnswered reports whether the client waits for the rest of a reply that has no error so far.
+func (c *conn) isPartlyAnswered() bool {
+	return c.inRequest && c.answered && !c.closed && c.current.err == "" && c.reader.isIncomplete()
 }
 
-func (l *linkTracker) finish(c *conn) {
-	c.pending = false
-	c.replies++
+func (l *linkTracker) finishRequest(c *conn) {
+	c.inRequest = false
+	c.replyCount++
 	l.emit(c.current)
 }
 
 // failRequest ends a request that was sent and not answered, and gives it an unknown outcome.
-func (l *linkTracker) fail(c *conn, at time.Duration, why string) {
-	c.pending = false
+func (l *linkTracker) failRequest(c *conn, at time.Duration, why string) {
+	c.inRequest = false
 	c.current.done = at
 	c.current.outcome = history.Unknown
 	c.current.err = why
@@ -244,34 +244,34 @@ func (l *linkTracker) emitConnectFailure(c *conn, at time.Duration, why string) 
 
 // flushConn emits the last request of a connection that is idle or no longer observed. It leaves out an unanswered
 // request that has not reached the timeout.
-func (l *linkTracker) abandon(c *conn, at time.Duration) {
+func (l *linkTracker) flushConn(c *conn, at time.Duration) {
 	switch {
 	case !c.established && at-c.openedAt > l.timeout:
 		l.emitConnectFailure(c, c.openedAt+l.timeout, "connection timed out")
-	case c.pending && c.answered && !c.partlyAnswered():
-		l.finish(c)
-	case c.pending && !c.closed && at-c.current.call > l.timeout:
-		l.fail(c, at, "no reply")
+	case c.inRequest && c.answered && !c.isPartlyAnswered():
+		l.finishRequest(c)
+	case c.inRequest && !c.closed && at-c.current.call > l.timeout:
+		l.failRequest(c, at, "no reply")
 	}
 }
 
 // flushIdleConns emits the requests whose replies are complete, and stops tracking dead connections. If all is set, it
 // ends every connection.
-func (l *linkTracker) expire(now time.Duration, all bool) {
+func (l *linkTracker) flushIdleConns(now time.Duration, all bool) {
 	var due [][2]netip.AddrPort
 	dead := func(c *conn) bool {
 		return all || ((c.closed || !c.established) && now-max(c.openedAt, c.lastSent) > deadConnTimeout)
 	}
 	for key, c := range l.conns {
-		silent := c.pending && c.answered && now-c.current.done > replyIdleTimeout
-		if dead(c) || (silent && !seqAfter(c.gapEnd, c.acked) && !c.partlyAnswered()) {
+		silent := c.inRequest && c.answered && now-c.current.done > replyIdleTimeout
+		if dead(c) || (silent && !seqAfter(c.gapEnd, c.acked) && !c.isPartlyAnswered()) {
 			due = append(due, key)
 		}
 	}
 	slices.SortFunc(due, func(a, b [2]netip.AddrPort) int { return cmp.Compare(l.conns[a].number, l.conns[b].number) })
 	for _, key := range due {
 		c := l.conns[key]
-		l.abandon(c, now)
+		l.flushConn(c, now)
 		if dead(c) {
 			delete(l.conns, key)
 		}

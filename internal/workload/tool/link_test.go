@@ -21,7 +21,7 @@ var (
 // call done outcome error", with times in ms. The script separates segments by semicolons. Each segment is "ms
 // direction flags offset acked payload", where the direction > means from the client, and offsets count from the first
 // byte of data.
-func replay(t *testing.T, script string) (got []string) {
+func replaySegments(t *testing.T, script string) (got []string) {
 	t.Helper()
 	l := newLinkTracker(map[netip.Addr]string{nodeAddr.Addr(): "n1"}, time.Second, func(r request) {
 		got = append(got, strings.TrimSpace(fmt.Sprintln(
@@ -46,14 +46,14 @@ func replay(t *testing.T, script string) (got []string) {
 		if direction == "<" {
 			s.src, s.dst = s.dst, s.src
 		}
-		l.expire(s.at, false)
-		l.add(s, direction == ">")
+		l.flushIdleConns(s.at, false)
+		l.addSegment(s, direction == ">")
 	}
-	l.expire(5*time.Second, true)
+	l.flushIdleConns(5*time.Second, true)
 	return got
 }
 
-func TestLinkMatchesRepliesToRequests(t *testing.T) {
+func TestRequestsAndLatenciesAreInferredFromTCPSegments(t *testing.T) {
 	const open = "0 > S -1 0; 0 < SA -1 0;"
 	const one = open + "10 > A 0 0 a; 12 < A 0 1 b;"
 	for _, tt := range []struct {
@@ -97,7 +97,7 @@ func TestLinkMatchesRepliesToRequests(t *testing.T) {
 		{"RESP error", open + "1 > A 0 0 *1; 2 < A 0 2 -READONLY", []string{"1 1 2 fail -READONLY"}},
 		{"a connection of another process", "10 > A 0 0 a; 12 < A 0 1 b", nil},
 	} {
-		if d := cmp.Diff(tt.want, replay(t, tt.script)); d != "" {
+		if d := cmp.Diff(tt.want, replaySegments(t, tt.script)); d != "" {
 			t.Errorf("%s (-want +got):\n%s", tt.name, d)
 		}
 	}
@@ -115,7 +115,7 @@ func truncatedFrame() []byte {
 	return append(b, "hi"...)
 }
 
-func TestParseTruncatedFrame(t *testing.T) {
+func TestParseFrameKeepsPayloadSizeOfTruncatedFrame(t *testing.T) {
 	s, ok := parseFrame(truncatedFrame())
 	if !ok || s.src != clientAddr || s.dst != nodeAddr || s.size != 1000 || string(s.head) != "hi" || s.flags != ack {
 		t.Errorf("%+v, %v", s, ok)

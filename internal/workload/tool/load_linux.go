@@ -36,9 +36,9 @@ const (
 	maxStartAttempts = 6                // maxStartAttempts is how often the tool may exit before it first works.
 	startTimeout     = 30 * time.Second // limits the wait for the first successful request
 
-	minBackoff = 100 * time.Millisecond
-	maxBackoff = time.Second
-	stopGrace  = time.Second
+	minBackoff      = 100 * time.Millisecond
+	maxBackoff      = time.Second
+	stopGracePeriod = time.Second
 	// lastSummaryTimeout limits the wait for the tool's summary line that covers the end of the timeline.
 	lastSummaryTimeout = 15 * time.Second
 
@@ -72,9 +72,9 @@ func (e *FailedError) Excerpt() run.Excerpt { return run.Excerpt{Source: run.Out
 // A Load runs the user's load tool, restarts it when it exits, and records its requests.
 type Load struct {
 	Options
-	origin time.Time
-	parser *parser // nil if the output is ignored
-	log    *boundedLog
+	createdAt time.Time
+	parser    *outputParser // nil if the output is ignored
+	log       *boundedLog
 	// socket captures the tool's traffic. It is nil once the tool's output supplies the latency of each request.
 	socket *capture.Socket
 	link   *linkTracker
@@ -83,13 +83,13 @@ type Load struct {
 	done   chan struct{} // closed when the tool has stopped and failure is set
 	finish func() error
 
-	meter       // the recorder's mutex also guards the fields below
-	failure     error
-	report      run.Tool
-	restartGaps []run.Still
-	progress    workload.Progress
-	process     *process // nil between an exit and the restart
-	usedCPU     time.Duration
+	requestRecorder // the recorder's mutex also guards the fields below
+	failure         error
+	report          run.Tool
+	restartGaps     []run.Still
+	progress        workload.Progress
+	process         *process // nil between an exit and the restart
+	usedCPU         time.Duration
 
 	// Only the supervising goroutine uses the fields below.
 	maskedLog *secret.Writer // masks secrets and writes to log
@@ -110,20 +110,20 @@ type Load struct {
 // If the tool never completes a request, the error is a [*FailedError]. The caller must call [Load.Finish] unless the
 // returned load is nil.
 func Start(ctx context.Context, o Options) (*Load, error) {
-	l := &Load{Options: o, origin: time.Now(), ready: make(chan struct{}), done: make(chan struct{})}
-	l.path = filepath.Join(o.Dir, run.SpoolFile)
+	l := &Load{Options: o, createdAt: time.Now(), ready: make(chan struct{}), done: make(chan struct{})}
+	l.spoolPath = filepath.Join(o.Dir, run.SpoolFile)
 	l.source = run.FromLink
-	l.zero = never
-	l.end = never
+	l.timelineStart = never
+	l.timelineEnd = never
 	var err error
 	// In a comparison the tool is paused during the other load's time slices. That would inflate the latencies that it
 	// prints, so its output is not parsed.
 	if o.Load.Tool.Output.Format != plan.OutputIgnored && o.Load.Turns == nil {
-		if l.parser, err = newParser(o.Load.Tool.Output); err != nil {
+		if l.parser, err = newOutputParser(o.Load.Tool.Output); err != nil {
 			return nil, err
 		}
 	}
-	if err := l.open(); err != nil {
+	if err := l.openLogAndCapture(); err != nil {
 		return nil, err
 	}
 	l.link = newLinkTracker(o.Nodes, o.Load.Timeout, func(r request) { l.add(run.FromLink, r) })
@@ -142,7 +142,7 @@ func Start(ctx context.Context, o Options) (*Load, error) {
 }
 
 // openLogAndCapture creates the tool's log file and the spool, and starts the packet capture.
-func (l *Load) open() error {
+func (l *Load) openLogAndCapture() error {
 	file, err := os.Create(filepath.Join(l.Dir, run.LoadLogFile))
 	if err != nil {
 		return err
@@ -153,7 +153,7 @@ func (l *Load) open() error {
 		return errors.Join(err, file.Close())
 	}
 	if err = l.socket.Filter(snapLength, netns.OwnMark, netns.ProbeMark); err == nil {
-		l.spool, err = createSpool(l.path)
+		l.spool, err = createSpool(l.spoolPath)
 	}
 	if err != nil {
 		return errors.Join(err, file.Close(), l.socket.Close())
@@ -161,7 +161,7 @@ func (l *Load) open() error {
 	return nil
 }
 
-func (l *Load) now() time.Duration { return time.Since(l.origin) }
+func (l *Load) now() time.Duration { return time.Since(l.createdAt) }
 
 // supervise reads the captured packets and restarts the tool whenever it exits, until the timeline or ctx ends.
 func (l *Load) supervise(ctx context.Context) {
@@ -181,7 +181,7 @@ func (l *Load) supervise(ctx context.Context) {
 		l.mu.Lock()
 		packets := l.report.Packets
 		now := l.now()
-		if err = l.readLink(); err == nil && now-reported >= progressInterval {
+		if err = l.readCapturedPackets(); err == nil && now-reported >= progressInterval {
 			reported, err = now, l.updateProgress(now)
 		}
 		over = l.isFinished(now)
@@ -195,13 +195,13 @@ func (l *Load) supervise(ctx context.Context) {
 		}
 	}
 	l.mu.Lock()
-	l.end = min(l.end, l.now())
-	l.link.expire(l.now(), true)
-	l.closeLink()
+	l.timelineEnd = min(l.timelineEnd, l.now())
+	l.link.flushIdleConns(l.now(), true)
+	l.stopCapture()
 	p := l.process
 	l.mu.Unlock()
 	if p != nil {
-		p.stop(stopGrace)
+		p.stop(stopGracePeriod)
 		l.lines.flush()
 	}
 	if e, ok := errors.AsType[*FailedError](err); ok {
@@ -212,15 +212,15 @@ func (l *Load) supervise(ctx context.Context) {
 
 // isFinished reports whether the timeline has ended and the tool has printed the summary that covers its end.
 func (l *Load) isFinished(now time.Duration) bool {
-	return now >= l.end && (l.lastSummaryAt >= l.end || l.process == nil ||
-		now-l.end >= min(2*l.medianInterval(), lastSummaryTimeout))
+	return now >= l.timelineEnd && (l.lastSummaryAt >= l.timelineEnd || l.process == nil ||
+		now-l.timelineEnd >= min(2*l.medianInterval(), lastSummaryTimeout))
 }
 
 // readCapturedPackets passes the packets that were captured since the last call to the link tracker. It stops the
 // capture instead if the tool's output supplies each request.
-func (l *Load) readLink() error {
+func (l *Load) readCapturedPackets() error {
 	if l.source == run.FromRequests {
-		l.closeLink()
+		l.stopCapture()
 		return nil
 	}
 	offset := l.now() - time.Duration(time.Now().UnixNano())
@@ -228,12 +228,12 @@ func (l *Load) readLink() error {
 		l.report.Packets++
 		if s, ok := parseFrame(frame.Data); ok {
 			s.at = frame.At + offset
-			l.link.add(s, frame.Out)
+			l.link.addSegment(s, frame.Out)
 		}
 	})
 }
 
-func (l *Load) closeLink() {
+func (l *Load) stopCapture() {
 	if l.socket != nil {
 		l.report.Dropped = int64(l.socket.Lost())
 		_ = l.socket.Close() // Ignore the error: the socket was only read from.
@@ -243,8 +243,8 @@ func (l *Load) closeLink() {
 
 // updateProgress updates the live metrics and flushes the recorded requests to disk.
 func (l *Load) updateProgress(now time.Duration) error {
-	l.link.expire(now, false)
-	l.progress = l.live.Turn()
+	l.link.flushIdleConns(now, false)
+	l.progress = l.liveMetrics.Turn()
 	l.progress.OK = l.counts.OK
 	l.progress.Failed = l.counts.Fail
 	l.progress.Unknown = l.counts.Unknown
@@ -262,7 +262,7 @@ func (l *Load) keepRunning(now time.Duration) error {
 		if now < l.restartAt {
 			return nil
 		}
-		return l.launch(now)
+		return l.launchTool(now)
 	}
 	select {
 	case <-l.process.done:
@@ -272,7 +272,7 @@ func (l *Load) keepRunning(now time.Duration) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if turns := l.Load.Turns; turns != nil && now >= l.zero && l.paused == turns.Has(now-l.zero) {
+	if turns := l.Load.Turns; turns != nil && now >= l.timelineStart && l.paused == turns.Has(now-l.timelineStart) {
 		l.paused = !l.paused
 		if l.paused {
 			l.process.signal(syscall.SIGSTOP)
@@ -302,20 +302,20 @@ func (l *Load) markWorking() {
 	if !l.working {
 		close(l.ready)
 	}
-	if l.gapStart > l.zero && l.firstCall-l.gapStart >= minRestartGap && len(l.restartGaps) < maxRestartGaps {
+	if l.gapStart > l.timelineStart && l.firstCall-l.gapStart >= minRestartGap && len(l.restartGaps) < maxRestartGaps {
 		l.restartGaps = append(l.restartGaps,
-			run.Still{Start: int64(l.gapStart - l.zero), End: int64(l.firstCall - l.zero)})
+			run.Still{Start: int64(l.gapStart - l.timelineStart), End: int64(l.firstCall - l.timelineStart)})
 	}
 	l.working = true
 	l.backoff = 0
 	l.gapStart = 0
 }
 
-func (l *Load) launch(now time.Duration) error {
+func (l *Load) launchTool(now time.Duration) error {
 	l.mu.Lock()
 	left := l.Length
-	if l.zero != never && l.end != never { // If the load has no end, each start of the tool gets the whole length.
-		left = max(left-(now-l.zero), 0)
+	if l.timelineStart != never && l.timelineEnd != never { // If the load has no end, each start of the tool gets the whole length.
+		left = max(left-(now-l.timelineStart), 0)
 	}
 	l.mu.Unlock()
 	c := l.Command(left)
@@ -324,7 +324,7 @@ func (l *Load) launch(now time.Duration) error {
 	l.startedAt = now
 	l.paused = false
 	if l.parser != nil {
-		l.parser.restart(now)
+		l.parser.reset(now)
 		l.lines.onLine = func(text []byte) { l.addLine(l.parser, text, l.now()) }
 	}
 	l.mu.Lock()
@@ -342,12 +342,12 @@ func (l *Load) launch(now time.Duration) error {
 func (l *Load) handleExit() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.readLink(); err != nil {
+	if err := l.readCapturedPackets(); err != nil {
 		return err
 	}
 	now := l.now()
 	code := l.process.code
-	l.link.expire(now, true)
+	l.link.flushIdleConns(now, true)
 	l.usedCPU += l.process.cpuTime()
 	l.process = nil
 	if code == 0 && l.succeeded > 0 {
@@ -364,7 +364,7 @@ func (l *Load) handleExit() error {
 		}
 		return l.startupError(fmt.Sprintf("failed %d times in a row, with exit code %d", l.exitCount, code))
 	}
-	if now < l.zero || now >= l.end {
+	if now < l.timelineStart || now >= l.timelineEnd {
 		return nil
 	}
 	l.report.Restarts++
@@ -383,14 +383,14 @@ func (l *Load) handleExit() error {
 // Run records the tool's requests from time 0 of the clock c until the timeline or ctx ends, and then stops the tool.
 func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) {
 	l.mu.Lock()
-	l.zero = c.Time(0).Sub(l.origin)
-	l.end = l.zero + l.Length
+	l.timelineStart = c.Time(0).Sub(l.createdAt)
+	l.timelineEnd = l.timelineStart + l.Length
 	l.mu.Unlock()
 	defer context.AfterFunc(ctx, l.cancel)()
 	<-l.done
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.report.Multiplexed = l.link.multiplexed
+	l.report.Multiplexed = l.link.sawHTTP2
 	l.Emit(run.Event{Type: run.ToolReport, Data: run.Pack(l.completeReport(l.report))})
 	r := l.counts
 	r.Offered = r.Sent
@@ -403,10 +403,10 @@ func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) 
 func (l *Load) EndAt(_ context.Context, end time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.now() >= l.end {
+	if l.now() >= l.timelineEnd {
 		return workload.ErrNotRunning
 	}
-	l.end = l.zero + min(end, never-l.zero)
+	l.timelineEnd = l.timelineStart + min(end, never-l.timelineStart)
 	if end != clock.Never {
 		l.Length = end
 	}
@@ -443,5 +443,5 @@ func (l *Load) writeHistory() error {
 		err = errors.Join(err, l.spool.close())
 	}
 	history := filepath.Join(l.Dir, run.HistoryFile)
-	return errors.Join(err, workload.Recover(workload.Spec{Load: l.Load, Spool: l.path, History: history}))
+	return errors.Join(err, workload.Recover(workload.Spec{Load: l.Load, Spool: l.spoolPath, History: history}))
 }

@@ -43,14 +43,14 @@ func (t *Tail) String() string {
 	return strings.Join(lines[max(len(lines)-tailLines, 0):], "\n")
 }
 
-var controlSequence = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`) })
+var escapeSequencePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`) })
 
 // stripColours removes the terminal escape sequences, such as colours, from a tool's output.
 func stripColours(b []byte) []byte {
 	if bytes.IndexByte(b, 0x1b) < 0 {
 		return b
 	}
-	return controlSequence().ReplaceAll(b, nil)
+	return escapeSequencePattern().ReplaceAll(b, nil)
 }
 
 // A boundedLog writes the start of its input immediately, and the end when it is closed. It ignores write errors, which

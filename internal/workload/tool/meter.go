@@ -17,18 +17,18 @@ const never = time.Duration(math.MaxInt64)
 // A requestRecorder records the tool's requests from one source. It starts with the captured network traffic, and
 // switches permanently to the tool's output at the first line with measurements. If the output has only interval
 // summaries, it also keeps recording the captured round trips. Its times count from the creation of the [Load].
-type meter struct {
-	mu     sync.Mutex
-	path   string
-	spool  *spool
-	err    error
-	source run.Source
+type requestRecorder struct {
+	mu        sync.Mutex
+	spoolPath string
+	spool     *spool
+	err       error
+	source    run.Source
 	// timelineStart and timelineEnd bound the period whose requests are recorded. Both are never until the timeline
 	// starts.
-	zero, end time.Duration
+	timelineStart, timelineEnd time.Duration
 
 	counts        run.LoadData
-	live          workload.Meter
+	liveMetrics   workload.Meter
 	intervals     []time.Duration
 	lastSummaryAt time.Duration // when the latest summary arrived
 
@@ -46,7 +46,7 @@ type meter struct {
 }
 
 // add records a request from the given source. The caller must hold m.mu.
-func (m *meter) add(source run.Source, r request) {
+func (m *requestRecorder) add(source run.Source, r request) {
 	if source == run.FromLink {
 		m.roundTrips++
 		m.roundTripTime += r.done - r.due
@@ -59,7 +59,7 @@ func (m *meter) add(source run.Source, r request) {
 			m.firstCall = r.call
 		}
 	}
-	if r.done < m.zero || r.due >= m.end {
+	if r.done < m.timelineStart || r.due >= m.timelineEnd {
 		return
 	}
 	if m.source == run.FromLink {
@@ -69,14 +69,14 @@ func (m *meter) add(source run.Source, r request) {
 	if (source != m.source && !r.supplementary) || m.err != nil {
 		return
 	}
-	r.due -= m.zero
-	r.call -= m.zero
-	r.done -= m.zero
+	r.due -= m.timelineStart
+	r.call -= m.timelineStart
+	r.done -= m.timelineStart
 	m.spool.add(r)
 	if r.supplementary {
 		return
 	}
-	m.live.Add(r.outcome == history.OK, int64(r.done-r.due))
+	m.liveMetrics.Add(r.outcome == history.OK, int64(r.done-r.due))
 	m.counts.Sent++
 	switch r.outcome {
 	case history.OK:
@@ -90,7 +90,7 @@ func (m *meter) add(source run.Source, r request) {
 
 // switchSource switches from the captured traffic to the tool's output. The round trips recorded so far are kept only
 // if the output consists of summaries.
-func (m *meter) switchSource(source run.Source) {
+func (m *requestRecorder) switchSource(source run.Source) {
 	if source == m.source || m.err != nil {
 		return
 	}
@@ -98,26 +98,26 @@ func (m *meter) switchSource(source run.Source) {
 	defer old.file.Close()
 	m.source = source
 	m.counts = run.LoadData{}
-	if m.err = os.Remove(m.path); m.err != nil {
+	if m.err = os.Remove(m.spoolPath); m.err != nil {
 		return
 	}
-	m.spool, m.err = createSpool(m.path)
+	m.spool, m.err = createSpool(m.spoolPath)
 	if m.err == nil && source == run.FromIntervals {
 		m.err = old.copyAsSupplementary(m.spool)
 	}
 }
 
 // addLine parses one line of output and records its requests.
-func (m *meter) addLine(p *parser, text []byte, at time.Duration) {
+func (m *requestRecorder) addLine(p *outputParser, text []byte, at time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	// A summary that first appears after the end of the timeline covers the whole run, and is less informative than the
 	// captured traffic.
-	final := at >= m.end && m.source == run.FromLink
+	final := at >= m.timelineEnd && m.source == run.FromLink
 	if m.roundTrips > 0 {
 		m.meanRoundTrip = m.roundTripTime / time.Duration(m.roundTrips)
 	}
-	interval := p.parse(text, at, time.Now(), func(r request) {
+	interval := p.parseLine(text, at, time.Now(), func(r request) {
 		switch {
 		case !r.fromSummary:
 			m.add(run.FromRequests, r)
@@ -145,7 +145,7 @@ const maxDroppedShare = 0.001
 
 // completeReport fills in the fields of t that describe the source of the measurements. t must already hold the packet
 // counts of the capture.
-func (m *meter) completeReport(t run.Tool) run.Tool {
+func (m *requestRecorder) completeReport(t run.Tool) run.Tool {
 	t.Source = m.source
 	t.Interval = int64(m.medianInterval())
 	if m.source == run.FromIntervals {
@@ -162,7 +162,7 @@ func (m *meter) completeReport(t run.Tool) run.Tool {
 }
 
 // medianInterval returns the median length of the summaries' intervals, or 0.
-func (m *meter) medianInterval() time.Duration {
+func (m *requestRecorder) medianInterval() time.Duration {
 	if m.source != run.FromIntervals {
 		return 0
 	}
@@ -170,7 +170,7 @@ func (m *meter) medianInterval() time.Duration {
 	return m.intervals[len(m.intervals)/2]
 }
 
-func (m *meter) flush() error {
+func (m *requestRecorder) flush() error {
 	if m.err == nil {
 		m.err = m.spool.rec.Flush()
 	}

@@ -47,10 +47,10 @@ const (
 )
 
 // An outputParser turns the lines that a load tool prints into requests.
-type parser struct {
-	regex *regexp.Regexp
-	keys  map[string]string // the JSON path of each measurement
-	where map[string]string // the value that a line must have at each JSON path
+type outputParser struct {
+	regex          *regexp.Regexp
+	jsonPaths      map[string]string // the JSON path of each measurement
+	requiredValues map[string]string // the value that a line must have at each JSON path
 
 	// trustsOK is set if a line's ok field overrides its status, because the tool has already decided whether the
 	// status is an error.
@@ -66,16 +66,16 @@ type parser struct {
 
 // CheckOutput returns an error if a description of a tool's output cannot yield measurements.
 func CheckOutput(o plan.Output) error {
-	_, err := newParser(o)
+	_, err := newOutputParser(o)
 	return err
 }
 
-func newParser(o plan.Output) (*parser, error) {
+func newOutputParser(o plan.Output) (*outputParser, error) {
 	_, preset := plan.OutputPresets[o.Format]
 	o = o.Resolved()
-	p := &parser{keys: map[string]string{}, where: o.Where, trustsOK: preset}
+	p := &outputParser{jsonPaths: map[string]string{}, requiredValues: o.Where, trustsOK: preset}
 	for _, name := range Measurements() {
-		p.keys[name] = name
+		p.jsonPaths[name] = name
 	}
 	names := slices.Sorted(maps.Keys(o.Keys))
 	switch {
@@ -90,7 +90,7 @@ func newParser(o plan.Output) (*parser, error) {
 		}
 		names = slices.DeleteFunc(slices.Clone(p.regex.SubexpNames()), func(n string) bool { return n == "" })
 	case len(o.Keys) > 0:
-		p.keys = o.Keys
+		p.jsonPaths = o.Keys
 	default:
 		return p, nil
 	}
@@ -110,8 +110,8 @@ func newParser(o plan.Output) (*parser, error) {
 
 func isLatency(name string) bool { return strings.HasPrefix(name, "latency") }
 
-// nonMeanLabel matches the end of a label whose latency is not a mean, as in "lat (ms,95%): " and "stats.p99_ms".
-var nonMeanLabel = sync.OnceValue(func() *regexp.Regexp {
+// nonMeanLabelPattern matches the end of a label whose latency is not a mean, as in "lat (ms,95%): " and "stats.p99_ms".
+var nonMeanLabelPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)(?:^|[^a-z0-9])` +
 		`(?:p\(?\d\d[\d.]*|(?:50|75|9\d)[\d.]*(?:%|th)|percentile|med|median|max|min)` +
 		`(?:[ _(]*(?:percentile|latency|[mun]?s(?:ec)?))*[ )"\]:=]*$`)
@@ -121,14 +121,14 @@ var nonMeanLabel = sync.OnceValue(func() *regexp.Regexp {
 const labelField = "label"
 
 // reset prepares the parser for the output of a new process that starts at the given time.
-func (p *parser) restart(at time.Duration) {
+func (p *outputParser) reset(at time.Duration) {
 	p.intervalStart = at
 	p.elapsed = 0
 	p.carry = 0
 }
 
-// fields returns the measurements in a line by name.
-func (p *parser) fields(line []byte) map[string]string {
+// extractFields returns the measurements in a line by name.
+func (p *outputParser) extractFields(line []byte) map[string]string {
 	out := map[string]string{}
 	if p.regex != nil {
 		at := p.regex.FindSubmatchIndex(line)
@@ -153,7 +153,7 @@ func (p *parser) fields(line []byte) map[string]string {
 	if dec.Decode(&object) != nil || !p.hasMeasurements(object) {
 		return nil
 	}
-	for name, path := range p.keys {
+	for name, path := range p.jsonPaths {
 		if v := valueAt(object, path); v != nil {
 			out[name] = fmt.Sprint(v)
 			if isLatency(name) {
@@ -165,14 +165,14 @@ func (p *parser) fields(line []byte) map[string]string {
 }
 
 // hasMeasurements reports whether a JSON line passes the configured filter, so that measurements are taken from it.
-func (p *parser) hasMeasurements(object map[string]any) bool {
-	for path, want := range p.where {
+func (p *outputParser) hasMeasurements(object map[string]any) bool {
+	for path, want := range p.requiredValues {
 		if fmt.Sprint(valueAt(object, path)) != want {
 			return false
 		}
 	}
 	// k6 prints a dozen samples with the same structure for each request. Only one of them is the request's duration.
-	if metric, ok := object["metric"].(string); ok && object["type"] == "Point" && p.where["metric"] == "" {
+	if metric, ok := object["metric"].(string); ok && object["type"] == "Point" && p.requiredValues["metric"] == "" {
 		return metric == "http_req_duration" || metric == "grpc_req_duration"
 	}
 	return true
@@ -192,7 +192,7 @@ func parseNonNegative(text string) (float64, bool) {
 	return v, err == nil && v >= 0 && !math.IsInf(v, 0)
 }
 
-func latencyOf(f map[string]string) (time.Duration, bool) {
+func parseLatency(f map[string]string) (time.Duration, bool) {
 	for _, u := range latencyUnits {
 		if v, ok := parseNonNegative(f[u.name]); ok {
 			return time.Duration(v * float64(u.unit)), v*float64(u.unit) <= float64(maxLatency)
@@ -233,14 +233,14 @@ func failureReason(f map[string]string) string {
 	return ""
 }
 
-// parse emits the requests of one line. at and now are the line's arrival time on the load's clock and on the wall
+// parseLine emits the requests of one line. at and now are the line's arrival time on the load's clock and on the wall
 // clock. It returns the length of a summary's interval, and 0 for any other line.
-func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(request)) time.Duration {
-	f := p.fields(line)
+func (p *outputParser) parseLine(line []byte, at time.Duration, now time.Time, emit func(request)) time.Duration {
+	f := p.extractFields(line)
 	if f["rate"] != "" || f["count"] != "" {
 		return p.parseSummary(f, at, emit)
 	}
-	latency, hasLatency := latencyOf(f)
+	latency, hasLatency := parseLatency(f)
 	if p.trustsOK && f["ok"] == "true" {
 		delete(f, "status")
 	}
@@ -266,9 +266,9 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 
 // parseSummary emits the requests of a summary line, spread evenly over its interval and each with the mean latency. It
 // returns the interval's length, or 0 if the line is invalid.
-func (p *parser) parseSummary(f map[string]string, at time.Duration, emit func(request)) time.Duration {
-	mean, hasLatency := latencyOf(f)
-	noLatency := p.countsOnly || nonMeanLabel().MatchString(f[labelField])
+func (p *outputParser) parseSummary(f map[string]string, at time.Duration, emit func(request)) time.Duration {
+	mean, hasLatency := parseLatency(f)
+	noLatency := p.countsOnly || nonMeanLabelPattern().MatchString(f[labelField])
 	if noLatency {
 		mean = 0
 	}

@@ -42,12 +42,12 @@ func TestParserConvertsOutputLinesToRequests(t *testing.T) {
 		{progress, "progress: 1.0 s, 0.0 tps, lat 0.0 ms", ""},
 		{progress, "starting vacuum", ""},
 	} {
-		p, err := newParser(tt.output)
+		p, err := newOutputParser(tt.output)
 		if err != nil {
 			t.Fatal(err)
 		}
 		got := ""
-		p.parse([]byte(tt.line), 10*time.Second, now, func(r request) {
+		p.parseLine([]byte(tt.line), 10*time.Second, now, func(r request) {
 			ms := func(d time.Duration) int64 { return d.Round(time.Millisecond).Milliseconds() }
 			got += fmt.Sprintf("%d %d %s;", ms(r.due), ms(r.done), r.outcome)
 		})
@@ -61,8 +61,8 @@ func FuzzParseLine(f *testing.F) {
 	f.Add(`{"latency_ms":2,"start":1e9,"ok":true}`)
 	f.Add(`{"rate":10,"latency":"1ms","elapsed_s":2}`)
 	f.Fuzz(func(t *testing.T, line string) {
-		p, _ := newParser(plan.Output{})
-		p.parse([]byte(line), time.Second, time.Now(), func(r request) {
+		p, _ := newOutputParser(plan.Output{})
+		p.parseLine([]byte(line), time.Second, time.Now(), func(r request) {
 			if r.done > time.Second || r.done-r.due < 0 {
 				t.Fatalf("%+v", r)
 			}
@@ -70,7 +70,7 @@ func FuzzParseLine(f *testing.F) {
 	})
 }
 
-func TestPlaceholders(t *testing.T) {
+func TestExpandReplacesKnownPlaceholdersAndKeepsOthers(t *testing.T) {
 	v := Values{Leader: "n2", LeaderIP: "10.77.0.2", Port: 80, Left: 9500 * time.Millisecond}
 	got := v.Expand("{leader}:{port} {leader.name} -T {duration} ${port} {{port}} %{http_code} {n1.ip}")
 	if want := "10.77.0.2:80 n2 -T 12 ${port} {{port}} %{{http_code}} {n1.ip}"; got != want {
@@ -78,7 +78,7 @@ func TestPlaceholders(t *testing.T) {
 	}
 }
 
-func TestLinesEndAtCarriageReturns(t *testing.T) {
+func TestLineWriterSplitsAtCarriageReturnsAndStripsColours(t *testing.T) {
 	var got []string
 	w := &lineWriter{onLine: func(b []byte) { got = append(got, string(b[:min(len(b), 5)])) }}
 	for _, part := range []string{"a\r\x1b[1mb", "c\x1b[0m\r\n", strings.Repeat("x", 3*maxLineLength), "\nd"} {
@@ -107,7 +107,7 @@ func TestBoundedLogKeepsStartAndEndOfOutput(t *testing.T) {
 	}
 }
 
-func TestSpoolSortsRequests(t *testing.T) {
+func TestRequestsRecordedOutOfOrderAreReadBackSortedByCallTime(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "spool")
 	s, err := createSpool(path)
 	if err != nil {

@@ -23,7 +23,7 @@ const durationMarginSeconds = 2
 
 var placeholderPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[$%]?\{+[a-z_.]+\}`) })
 
-func (v Values) table() map[string]string {
+func (v Values) byPlaceholder() map[string]string {
 	port := strconv.Itoa(v.Port)
 	return map[string]string{
 		"leader": v.LeaderIP, "leader.ip": v.LeaderIP, "leader.name": v.Leader, "leader.port": port,
@@ -34,7 +34,7 @@ func (v Values) table() map[string]string {
 
 // Expand replaces the placeholders of v, and leaves all others for the target to expand. It escapes curl's %{name}.
 func (v Values) Expand(text string) string {
-	table := v.table()
+	table := v.byPlaceholder()
 	return placeholderPattern().ReplaceAllStringFunc(text, func(m string) string {
 		if m[0] == '%' && m[2] != '{' {
 			return "%{" + m[1:] + "}"
@@ -48,7 +48,7 @@ func (v Values) Expand(text string) string {
 
 // Env returns the values as environment variables, for scripts.
 func (v Values) Env() (env []string) {
-	table := v.table()
+	table := v.byPlaceholder()
 	for _, name := range []string{"leader", "port", "duration"} {
 		env = append(env, "BROWNOUT_"+strings.ToUpper(name)+"="+table[name])
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // The files are the output of pgbench 15, sysbench 1.0.20 and k6 1.2.3.
-func TestPresetsParseRecordedToolOutput(t *testing.T) {
+func TestBuiltInFormatsParsePgbenchSysbenchAndK6Output(t *testing.T) {
 	for _, tt := range []struct {
 		tool, file string
 		ok, failed int
@@ -30,7 +30,7 @@ func TestPresetsParseRecordedToolOutput(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := newParser(plan.Output{Format: tt.tool})
+		p, err := newOutputParser(plan.Output{Format: tt.tool})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -39,7 +39,7 @@ func TestPresetsParseRecordedToolOutput(t *testing.T) {
 		got.failed = 0
 		at := time.Second
 		for line := range bytes.Lines(text) {
-			at += p.parse(line, at, time.Now(), func(r request) {
+			at += p.parseLine(line, at, time.Now(), func(r request) {
 				if got.ok+got.failed == 0 {
 					got.first = (r.done - r.due).Round(time.Microsecond)
 				}
@@ -62,22 +62,22 @@ func TestParserDoesNotTreatPercentileAsMeanLatency(t *testing.T) {
 		"max ": true,
 		"lat ": false, "p99=7 avg=": false, "cpu 95%, latency ": false, "admin ": false,
 	} {
-		p, _ := newParser(plan.Output{Regex: `n=(?P<count>\d) .*(?P<latency_ms>\d)$`})
+		p, _ := newOutputParser(plan.Output{Regex: `n=(?P<count>\d) .*(?P<latency_ms>\d)$`})
 		var got []bool
-		p.parse([]byte("n=1 "+label+"5"), time.Second, time.Now(), func(r request) { got = append(got, r.noLatency) })
+		p.parseLine([]byte("n=1 "+label+"5"), time.Second, time.Now(), func(r request) { got = append(got, r.noLatency) })
 		if len(got) != 1 || got[0] != untimed {
 			t.Errorf("%q: untimed %v", label, got)
 		}
 	}
 }
 
-func TestMeterRecordsLinkRoundTripsInAdditionToSummaries(t *testing.T) {
+func TestCapturedRoundTripsAreRecordedAlongsideToolSummaries(t *testing.T) {
 	dir := t.TempDir()
-	m := &meter{path: filepath.Join(dir, "spool"), source: run.FromLink, end: never}
-	if m.spool, m.err = createSpool(m.path); m.err != nil {
+	m := &requestRecorder{spoolPath: filepath.Join(dir, "spool"), source: run.FromLink, timelineEnd: never}
+	if m.spool, m.err = createSpool(m.spoolPath); m.err != nil {
 		t.Fatal(m.err)
 	}
-	p, _ := newParser(plan.Output{Format: "sysbench"})
+	p, _ := newOutputParser(plan.Output{Format: "sysbench"})
 	for i := range time.Duration(2) {
 		at := i * time.Second
 		m.add(run.FromLink, request{due: at, call: at, done: at + 7 + i, outcome: history.OK})

@@ -77,7 +77,7 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 		return nil, err
 	}
 	defer childEnd.Close()
-	r, w, err := outputPair(terminal)
+	r, w, err := openOutputPipe(terminal)
 	if err != nil {
 		return nil, errors.Join(err, control.Close())
 	}
@@ -86,7 +86,7 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 	cmd.Stdout = w
 	cmd.Stderr = w
 	cmd.ExtraFiles = []*os.File{childEnd}
-	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), isProxy),
+	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), isProxyVariable),
 		[]string{"PYTHONUNBUFFERED=1", "TERM=dumb", "NO_COLOR=1", "PAGER=cat"}, c.Env,
 		[]string{undo.RunEnv + "=" + owner.String()})
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS}
@@ -106,15 +106,15 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 	return p, nil
 }
 
-// isProxy reports whether an environment variable is a proxy setting. The clients' namespace cannot reach the host's
+// isProxyVariable reports whether an environment variable is a proxy setting. The clients' namespace cannot reach the host's
 // proxy.
-func isProxy(variable string) bool {
+func isProxyVariable(variable string) bool {
 	name, _, _ := strings.Cut(strings.ToLower(variable), "=")
 	return name == "http_proxy" || name == "https_proxy" || name == "all_proxy"
 }
 
-// outputPair returns the two ends of a raw pseudo-terminal, or of a pipe if no terminal is wanted or available.
-func outputPair(terminal bool) (r, w *os.File, err error) {
+// openOutputPipe returns the two ends of a raw pseudo-terminal, or of a pipe if no terminal is wanted or available.
+func openOutputPipe(terminal bool) (r, w *os.File, err error) {
 	if !terminal {
 		return os.Pipe()
 	}

@@ -13,7 +13,7 @@ import (
 type protocol interface {
 	// parseMessage describes the message at the start of b. b is not empty, and may end before or after the message
 	// ends.
-	read(b []byte) message
+	parseMessage(b []byte) message
 }
 
 // A message describes one protocol message. A reply consists of one or more messages.
@@ -23,7 +23,7 @@ type message struct {
 	needsMore bool   // more messages of the same reply must follow
 }
 
-var malformed = message{size: -1}
+var malformedMessage = message{size: -1}
 
 // protocolOfRequest returns the constructor of the protocol that a client's first bytes belong to. It recognizes
 // PostgreSQL's startup message and a Redis (RESP) command, and returns nil for anything else.
@@ -79,7 +79,7 @@ func firstLine(b []byte) (line []byte, size int) {
 func (m message) withValue(length []byte, base int) message {
 	n, err := strconv.ParseUint(string(length), base, 30)
 	if err != nil {
-		return malformed
+		return malformedMessage
 	}
 	m.size += int(n) + 2
 	return m
@@ -87,13 +87,13 @@ func (m message) withValue(length []byte, base int) message {
 
 type postgres struct{}
 
-func (postgres) read(b []byte) message {
+func (postgres) parseMessage(b []byte) message {
 	if len(b) < 5 {
 		return message{}
 	}
 	length := binary.BigEndian.Uint32(b[1:])
 	if length < 4 || length > 1<<30 || b[0] < '1' || b[0] > 'z' {
-		return malformed
+		return malformedMessage
 	}
 	// Rows, notices and the steps of a statement never end a reply, because ReadyForQuery follows them.
 	m := message{size: 1 + int(length), needsMore: strings.IndexByte("12TDCN", b[0]) >= 0}
@@ -107,12 +107,12 @@ func (postgres) read(b []byte) message {
 
 type mysql struct{}
 
-func (mysql) read(b []byte) message {
+func (mysql) parseMessage(b []byte) message {
 	if len(b) < 5 || (b[4] == 0xff && len(b) < 8) {
 		return message{}
 	}
 	if b[0] >= 20 && b[0] <= 23 && b[1] == 3 && b[2] == 3 { // a TLS record
-		return malformed
+		return malformedMessage
 	}
 	m := message{size: 4 + int(binary.LittleEndian.Uint32(b)&0xffffff)}
 	if b[4] == 0xff && (b[7] == '#' || b[3] == 0) { // an error in place of the greeting has no SQL state
@@ -125,7 +125,7 @@ func (mysql) read(b []byte) message {
 // reply to EXEC.
 type resp struct{}
 
-func (resp) read(b []byte) message {
+func (resp) parseMessage(b []byte) message {
 	line, size := firstLine(b)
 	m := message{size: size}
 	switch b[0] {
@@ -140,7 +140,7 @@ func (resp) read(b []byte) message {
 		}
 	case '+', ':', '*', '_', '#', ',', '(', '%', '~', '|', '>':
 	default:
-		return malformed
+		return malformedMessage
 	}
 	return m
 }
@@ -149,7 +149,7 @@ var memcachedErrors = []string{"SERVER_ERROR ", "CLIENT_ERROR ", "ERROR\r", "ERR
 
 type memcachedText struct{}
 
-func (memcachedText) read(b []byte) message {
+func (memcachedText) parseMessage(b []byte) message {
 	line, size := firstLine(b)
 	m := message{size: size}
 	switch words := bytes.Fields(line); {
@@ -168,9 +168,9 @@ const memcachedHeaderSize = 24
 
 type memcachedBinary struct{}
 
-func (memcachedBinary) read(b []byte) message {
+func (memcachedBinary) parseMessage(b []byte) message {
 	if b[0] != 0x81 {
-		return malformed
+		return malformedMessage
 	}
 	if len(b) < memcachedHeaderSize {
 		return message{}
@@ -193,19 +193,19 @@ func isErrorStatus(status int) bool {
 
 // http1 reads each line of a response's header, and each chunk of its body, as a message.
 type http1 struct {
-	bodyless bool // the request was HEAD
-	status   int  // 0 between responses
-	length   int
-	chunked  bool
-	inChunks bool
+	isHeadRequest bool // the request was HEAD
+	status        int  // 0 between responses
+	contentLength int
+	chunked       bool
+	inChunks      bool
 }
 
-func (h *http1) read(b []byte) message {
+func (h *http1) parseMessage(b []byte) message {
 	line, size := firstLine(b)
 	m := message{size: size, needsMore: true}
 	switch {
 	case h.status == 0:
-		return h.statusLine(line, m)
+		return h.parseStatusLine(line, m)
 	case size == 0:
 	case h.inChunks:
 		length, _, _ := bytes.Cut(line, []byte(";"))
@@ -214,25 +214,25 @@ func (h *http1) read(b []byte) message {
 		}
 		*h = http1{status: h.status} // parse the trailer like a header without a body
 	case len(line) > 0:
-		h.header(line)
+		h.parseHeaderLine(line)
 	case h.status == 101: // Switching Protocols: the remaining bytes are not HTTP
-		return malformed
-	case h.bodyless || h.status < 200 || h.status == 204 || h.status == 304:
+		return malformedMessage
+	case h.isHeadRequest || h.status < 200 || h.status == 204 || h.status == 304:
 		m.needsMore = h.status < 200
 		h.status = 0
 	case h.chunked:
 		h.inChunks = true
 	default:
 		h.status = 0
-		return message{size: size + h.length}
+		return message{size: size + h.contentLength}
 	}
 	return m
 }
 
-func (h *http1) statusLine(line []byte, m message) message {
+func (h *http1) parseStatusLine(line []byte, m message) message {
 	const prefix = "HTTP/1."
 	if !hasPrefix(line, prefix[:min(len(line), len(prefix))]) || (len(line) < 12 && m.size > 0) {
-		return malformed
+		return malformedMessage
 	}
 	if len(line) < 12 {
 		return m
@@ -242,17 +242,17 @@ func (h *http1) statusLine(line []byte, m message) message {
 		m.failure = errorText(line)
 	}
 	if m.size > 0 {
-		*h = http1{bodyless: h.bodyless, status: status}
+		*h = http1{isHeadRequest: h.isHeadRequest, status: status}
 	}
 	return m
 }
 
-func (h *http1) header(line []byte) {
+func (h *http1) parseHeaderLine(line []byte) {
 	name, value, _ := bytes.Cut(line, []byte(":"))
 	switch {
 	case bytes.EqualFold(name, []byte("content-length")):
 		n, _ := strconv.ParseUint(string(bytes.TrimSpace(value)), 10, 30)
-		h.length = int(n)
+		h.contentLength = int(n)
 	case bytes.EqualFold(name, []byte("transfer-encoding")):
 		h.chunked = true
 	}

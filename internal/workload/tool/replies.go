@@ -21,15 +21,15 @@ const (
 type replyReader struct {
 	newProtocol func() protocol // creates the connection's protocol; nil until that is recognized
 	// protocol is nil from the moment the reader loses track of the message boundaries until the next request.
-	protocol     protocol
-	atReplyStart bool // the next byte starts a reply
-	bodyless     bool // the request is an HTTP HEAD
+	protocol      protocol
+	atReplyStart  bool // the next byte starts a reply
+	isHeadRequest bool // the request is an HTTP HEAD
 
-	next       uint32
-	skip       int
-	head       []byte
-	needsMore  bool      // the latest message requires more messages to follow
-	outOfOrder []segment // segments that arrived early, sorted by sequence number
+	nextSeq        uint32
+	bytesToSkip    int
+	partialMessage []byte
+	needsMore      bool      // the latest message requires more messages to follow
+	outOfOrder     []segment // segments that arrived early, sorted by sequence number
 }
 
 // startRequest prepares the reader for the reply to a request that begins with head. received is the sequence number of
@@ -38,18 +38,18 @@ func (r *replyReader) startRequest(head []byte, received, acked uint32) {
 	if r.newProtocol == nil {
 		r.newProtocol = protocolOfRequest(head)
 	}
-	if r.protocol == nil || seqAfter(acked, r.next) { // If acked is past r.nextSeq, the capture missed a segment.
-		*r = replyReader{newProtocol: r.newProtocol, atReplyStart: true, next: received}
+	if r.protocol == nil || seqAfter(acked, r.nextSeq) { // If acked is past r.nextSeq, the capture missed a segment.
+		*r = replyReader{newProtocol: r.newProtocol, atReplyStart: true, nextSeq: received}
 	}
-	r.bodyless = bytes.HasPrefix(head, []byte("HEAD "))
+	r.isHeadRequest = bytes.HasPrefix(head, []byte("HEAD "))
 }
 
-// incomplete reports whether the node certainly has more of its reply to send.
-func (r *replyReader) incomplete() bool {
+// isIncomplete reports whether the node certainly has more of its reply to send.
+func (r *replyReader) isIncomplete() bool {
 	if _, unsure := r.protocol.(mysql); unsure || r.protocol == nil { // MySQL may switch to TLS or compression
 		return false
 	}
-	return r.needsMore || r.skip > 0
+	return r.needsMore || r.bytesToSkip > 0
 }
 
 // add processes a segment from the node, and returns the first error in the bytes that are now in order.
@@ -57,12 +57,12 @@ func (r *replyReader) add(s segment) (failure string) {
 	if r.protocol == nil && !r.atReplyStart {
 		return ""
 	}
-	if seqAfter(s.seq, r.next) {
+	if seqAfter(s.seq, r.nextSeq) {
 		r.bufferOutOfOrder(s)
 		return ""
 	}
 	failure = r.readInOrder(s)
-	for len(r.outOfOrder) > 0 && !seqAfter(r.outOfOrder[0].seq, r.next) {
+	for len(r.outOfOrder) > 0 && !seqAfter(r.outOfOrder[0].seq, r.nextSeq) {
 		failure = cmp.Or(failure, r.readInOrder(r.outOfOrder[0]))
 		r.outOfOrder = r.outOfOrder[1:]
 	}
@@ -81,11 +81,11 @@ func (r *replyReader) bufferOutOfOrder(s segment) {
 
 // readInOrder reads the new bytes of a segment that starts at or before r.nextSeq, and returns the first error in them.
 func (r *replyReader) readInOrder(s segment) string {
-	old := int(r.next - s.seq)
+	old := int(r.nextSeq - s.seq)
 	if old >= s.size {
 		return ""
 	}
-	r.next = s.seq + uint32(s.size)
+	r.nextSeq = s.seq + uint32(s.size)
 	data := s.head[min(old, len(s.head)):]
 	if r.atReplyStart {
 		r.atReplyStart = false
@@ -104,28 +104,28 @@ func (r *replyReader) readInOrder(s segment) string {
 }
 
 func (r *replyReader) scanMessages(data []byte) (failure string) {
-	if len(r.head) > 0 {
-		data = append(r.head, data...)
-		r.head = nil
+	if len(r.partialMessage) > 0 {
+		data = append(r.partialMessage, data...)
+		r.partialMessage = nil
 	}
 	if h, ok := r.protocol.(*http1); ok {
-		h.bodyless = r.bodyless
+		h.isHeadRequest = r.isHeadRequest
 	}
 	for r.protocol != nil {
-		n := min(r.skip, len(data))
-		r.skip -= n
+		n := min(r.bytesToSkip, len(data))
+		r.bytesToSkip -= n
 		data = data[n:]
 		if len(data) == 0 {
 			break
 		}
-		m := r.protocol.read(data)
+		m := r.protocol.parseMessage(data)
 		failure = cmp.Or(failure, m.failure)
 		switch {
 		case m.size > 0:
-			r.skip = m.size
+			r.bytesToSkip = m.size
 			r.needsMore = m.needsMore
 		case m.size == 0 && len(data) <= maxMessageHead:
-			r.head = bytes.Clone(data)
+			r.partialMessage = bytes.Clone(data)
 			return failure
 		default:
 			r.protocol = nil

@@ -65,10 +65,10 @@ func readSplitReply(request, first, reply string, cut int) (failure string, inco
 		add(len(first)+cut, reply[cut:])
 		add(len(first), reply[:cut])
 	}
-	return failure, r.incomplete()
+	return failure, r.isIncomplete()
 }
 
-func TestErrorRepliesAtEverySegmentBoundary(t *testing.T) {
+func TestErrorReplyIsDetectedWhereverTCPSegmentsSplitIt(t *testing.T) {
 	for _, tt := range replyCases {
 		for cut := range len(tt.reply) {
 			got, incomplete := readSplitReply(tt.request, tt.first, tt.reply, cut)
@@ -99,12 +99,12 @@ func TestPartialReplyDoesNotCountAsSuccess(t *testing.T) {
 		l := newLinkTracker(map[netip.Addr]string{nodeAddr.Addr(): "n1"}, time.Second,
 			func(r request) { got = append(got, r) })
 		reply := func(at time.Duration, seq uint32, flags byte, data string) {
-			l.expire(at, false)
-			l.add(segment{at, nodeAddr, clientAddr, seq, 0, flags, len(data), []byte(data)}, false)
+			l.flushIdleConns(at, false)
+			l.addSegment(segment{at, nodeAddr, clientAddr, seq, 0, flags, len(data), []byte(data)}, false)
 		}
-		l.add(segment{src: clientAddr, dst: nodeAddr, flags: syn}, true)
+		l.addSegment(segment{src: clientAddr, dst: nodeAddr, flags: syn}, true)
 		reply(0, 0, syn|ack, "")
-		l.add(segment{0, clientAddr, nodeAddr, 1, 1, ack, len(pgStartup), []byte(pgStartup)}, true)
+		l.addSegment(segment{0, clientAddr, nodeAddr, 1, 1, ack, len(pgStartup), []byte(pgStartup)}, true)
 		reply(time.Millisecond, 1, ack, pgMessage("N", ""))
 		reply(time.Second, 6, fin, rest)
 		if len(got) != 1 || got[0].outcome != want || got[0].done != time.Second {
@@ -113,18 +113,18 @@ func TestPartialReplyDoesNotCountAsSuccess(t *testing.T) {
 	}
 }
 
-func TestParserSelectsOneK6SamplePerRequest(t *testing.T) {
+func TestParserCountsEachK6RequestOnlyOnce(t *testing.T) {
 	const lines = `{"type":"Point","metric":"http_reqs","data":{"value":1}}
 {"type":"Point","metric":"http_req_duration","data":{"value":7}}
 {"type":"Point","metric":"iteration_duration","data":{"value":9}}`
 	for want, where := range map[int64]map[string]string{7: nil, 9: {"metric": "iteration_duration"}} {
-		p, err := newParser(plan.Output{Keys: map[string]string{"latency_ms": "data.value"}, Where: where})
+		p, err := newOutputParser(plan.Output{Keys: map[string]string{"latency_ms": "data.value"}, Where: where})
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got []int64
 		for line := range strings.Lines(lines) {
-			p.parse([]byte(line), 0, time.Time{},
+			p.parseLine([]byte(line), 0, time.Time{},
 				func(r request) { got = append(got, (r.done - r.due).Milliseconds()) })
 		}
 		if len(got) != 1 || got[0] != want {

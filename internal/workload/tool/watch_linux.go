@@ -38,13 +38,13 @@ func Watch(
 		err := socket.Read(func(f capture.Frame) {
 			if s, ok := parseFrame(f.Data); ok {
 				s.at = f.At + offset
-				l.add(s, f.Out)
+				l.addSegment(s, f.Out)
 			}
 		})
 		if err != nil {
 			return err
 		}
-		l.expire(now(), false)
+		l.flushIdleConns(now(), false)
 	}
 	return nil
 }
