@@ -60,14 +60,14 @@ func TestRequestsAndLatenciesAreInferredFromTCPSegments(t *testing.T) {
 		name, script string
 		want         []string
 	}{
-		{"two turns", one + "20 > A 1 1 c; 25 < A 1 2 d", []string{"10 10 12 ok", "20 20 25 ok"}},
-		{"several segments", open + "10 > A 0 0 a; 11 > A 1 0 b; 12 < A 0 2 c; 15 < A 1 2 d", []string{"10 10 15 ok"}},
+		{"two consecutive requests", one + "20 > A 1 1 c; 25 < A 1 2 d", []string{"10 10 12 ok", "20 20 25 ok"}},
+		{"request and reply of several segments", open + "10 > A 0 0 a; 11 > A 1 0 b; 12 < A 0 2 c; 15 < A 1 2 d", []string{"10 10 15 ok"}},
 		{
-			"the handshake counts once", "0 > S -1 0; 1000 > S -1 0; 1004 < SA -1 0; 1005 > A 0 0 a; 1009 < A 0 1 b;" +
+			"handshake time is added only to the first request", "0 > S -1 0; 1000 > S -1 0; 1004 < SA -1 0; 1005 > A 0 0 a; 1009 < A 0 1 b;" +
 				"1010 > A 1 1 c; 1011 < A 1 2 d", []string{"1 1005 1009 ok", "1010 1010 1011 ok"},
 		},
-		{"a greeting is no reply", open + "1 < A 0 0 hi; 10 > A 0 2 a; 12 < A 2 1 b", []string{"10 10 12 ok"}},
-		{"a late push is no reply", one + "900 < A 1 1 ping", []string{"10 10 12 ok"}},
+		{"server greeting does not count as a reply", open + "1 < A 0 0 hi; 10 > A 0 2 a; 12 < A 2 1 b", []string{"10 10 12 ok"}},
+		{"late unsolicited data does not extend a reply", one + "900 < A 1 1 ping", []string{"10 10 12 ok"}},
 		{"request retransmitted", open + "10 > A 0 0 a; 210 > A 0 0 a; 212 < A 0 1 b", []string{"10 10 212 ok"}},
 		{
 			"reply duplicated", one + "50 < A 0 1 b; 60 > A 1 1 c; 61 < A 0 1 b; 70 < A 1 2 d",
@@ -78,24 +78,24 @@ func TestRequestsAndLatenciesAreInferredFromTCPSegments(t *testing.T) {
 			[]string{"10 10 800 ok"},
 		},
 		{"reply not captured", open + "10 > A 0 0 a; 20 > A 1 1 c; 22 < A 1 2 d", []string{"20 20 22 ok"}},
-		{"refused", "0 > S -1 0; 1 < RA 0 0", []string{"0 0 1 fail connection refused"}},
+		{"connection refused", "0 > S -1 0; 1 < RA 0 0", []string{"0 0 1 fail connection refused"}},
 		{"never connected", "0 > S -1 0; 1000 > S -1 0", []string{"0 0 1000 fail connection timed out"}},
-		{"reset", open + "10 > A 0 0 a; 30 < R 0 0", []string{"10 10 30 unknown connection reset before a reply"}},
+		{"connection reset before the reply", open + "10 > A 0 0 a; 30 < R 0 0", []string{"10 10 30 unknown connection reset before a reply"}},
 		{
 			"closed by the node", open + "10 > A 0 0 a; 11 < FA 0 1",
 			[]string{"10 10 11 unknown the node closed the connection before a reply"},
 		},
 		{
-			"the tool's timeout", open + "10 > A 0 0 a; 500 > FA 1 0; 600 < A 0 1 b",
+			"client closes the connection before the reply", open + "10 > A 0 0 a; 500 > FA 1 0; 600 < A 0 1 b",
 			[]string{"10 10 500 unknown the tool closed the connection before a reply"},
 		},
-		{"half-close", open + "10 > A 0 0 a; 10 > FA 1 0; 15 < FA 0 2 b", []string{"10 10 15 ok"}},
-		{"goodbye", one + "20 > A 1 1 X; 20 < FA 1 2; 21 > FA 2 2", []string{"10 10 12 ok"}},
-		{"unanswered at the end", open + "10 > A 0 0 a", []string{"10 10 5000 unknown no reply"}},
-		{"cut off by the end", open + "4900 > A 0 0 a", nil},
+		{"client half-closes and still gets the reply", open + "10 > A 0 0 a; 10 > FA 1 0; 15 < FA 0 2 b", []string{"10 10 15 ok"}},
+		{"close message from the client is not a request", one + "20 > A 1 1 X; 20 < FA 1 2; 21 > FA 2 2", []string{"10 10 12 ok"}},
+		{"request times out before the capture ends", open + "10 > A 0 0 a", []string{"10 10 5000 unknown no reply"}},
+		{"request sent just before the capture ends", open + "4900 > A 0 0 a", nil},
 		{"HTTP error", open + "1 > A 0 0 GET; 2 < A 0 3 HTTP/1.1_503", []string{"1 1 2 fail HTTP/1.1 503"}},
 		{"RESP error", open + "1 > A 0 0 *1; 2 < A 0 2 -READONLY", []string{"1 1 2 fail -READONLY"}},
-		{"a connection of another process", "10 > A 0 0 a; 12 < A 0 1 b", nil},
+		{"connection whose handshake was not captured", "10 > A 0 0 a; 12 < A 0 1 b", nil},
 	} {
 		if d := cmp.Diff(tt.want, replaySegments(t, tt.script)); d != "" {
 			t.Errorf("%s (-want +got):\n%s", tt.name, d)

@@ -36,20 +36,20 @@ var (
 var replyCases = []struct{ name, request, first, reply, want string }{
 	{"prepared statement", pgStartup, pgReady, pgMessage("2", "") + pgMessage("n", "") + pgError + pgReady, "read-only"},
 	{"error after rows", pgStartup, pgReady, pgMessage("D", strings.Repeat("x", 300)) + pgError + pgReady, "read-only"},
-	{"error as a row", pgStartup, pgReady, pgMessage("D", pgError) + pgReady, ""},
+	{"row whose data looks like an error", pgStartup, pgReady, pgMessage("D", pgError) + pgReady, ""},
 	{"RESP pipeline", "*1", "+OK\r\n", "$-1\r\n$1\r\na\r\n-OOM full\r\n:1\r\n", "-OOM full"},
 	{"RESP transaction", "*1", "+OK\r\n", "*2\r\n:-1\r\n-WRONGTYPE\r\n", "-WRONGTYPE"},
-	{"RESP value", "*1", "+OK\r\n", "$6\r\n-ERR x\r\n", ""},
+	{"RESP value that looks like an error", "*1", "+OK\r\n", "$6\r\n-ERR x\r\n", ""},
 	{"RESP inline", "PING", "+PONG\r\n", "-BUSY\r\n", "-BUSY"},
-	{"HTTP bodies", "GET", httpOK, httpChunked + httpOK + "HTTP/1.1 404 No\r\n\r\n", ""},
+	{"HTTP bodies that look like errors", "GET", httpOK, httpChunked + httpOK + "HTTP/1.1 404 No\r\n\r\n", ""},
 	{"HTTP pipeline", "GET", httpOK, httpChunked + httpOK + "HTTP/1.1 429 Busy\r\n\r\n", "429"},
 	{"HTTP continue", "PUT", httpOK, "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 503 No\r\n\r\n", "503"},
 	{"HTTP HEAD", "HEAD /", "HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n", "HTTP/1.1 503 No\r\n\r\n", "503"},
-	{"memcached value", "get", "END\r\n", "VALUE k 0 5\r\nERROR\r\nEND\r\n", ""},
+	{"memcached value that looks like an error", "get", "END\r\n", "VALUE k 0 5\r\nERROR\r\nEND\r\n", ""},
 	{"memcached pipeline", "set", "END\r\n", "STORED\r\nCLIENT_ERROR bad\r\n", "CLIENT_ERROR"},
 	{"memcached binary", "\x80", memcachedBinaryOK, memcachedBinaryOK + memcachedBinaryOK[:7] + "\x82" + memcachedBinaryOK[8:], "0x82"},
-	{"MySQL after rows", "", mysqlPacket(0, "\x0a8.0.1"), mysqlPacket(1, "\x01") + mysqlPacket(2, "\xff\x25\x05#70100"), "1317"},
-	{"MySQL row", "", mysqlPacket(0, "\x0a8.0.1"), mysqlPacket(1, "\x09\xff\x25\x05#70100"), ""},
+	{"MySQL error after rows", "", mysqlPacket(0, "\x0a8.0.1"), mysqlPacket(1, "\x01") + mysqlPacket(2, "\xff\x25\x05#70100"), "1317"},
+	{"MySQL row that looks like an error", "", mysqlPacket(0, "\x0a8.0.1"), mysqlPacket(1, "\x09\xff\x25\x05#70100"), ""},
 }
 
 // readSplitReply splits a reply into two segments at the offset cut, and delivers both twice and in the wrong order. It
