@@ -29,8 +29,8 @@ type Setting struct {
 	Name, Doc string
 	Form      Form
 	Words     []string
-	// Least is the minimum value and the other field is the maximum, as a count, a size in bytes or a duration in
-	// nanoseconds. The value is unbounded if both are 0.
+	// These fields are the minimum and the maximum value, as a count, a size in bytes or a duration in nanoseconds. The
+	// value is unbounded if both are 0.
 	Least, Most int64
 	Default     string
 }
