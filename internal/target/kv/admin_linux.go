@@ -13,8 +13,8 @@ import (
 	"brownout/cluster"
 )
 
-// adminGet sends a GET request to an admin socket on a new connection. Frequent requests use a [kvserver.Asker]
-// instead.
+// adminGet sends a GET request to an admin socket on a new connection. Frequent requests use the persistent connection
+// of a [kvserver.Asker] instead.
 func adminGet(ctx context.Context, socket, path string, into any) error {
 	return adminRequest(ctx, socket, http.MethodGet, path, nil, into)
 }

@@ -22,8 +22,9 @@ type Answer struct {
 	Call, Return int64  // send and receive times in ns, on the host's monotonic clock
 }
 
-// Ask sends the command in words to the node that serves its key, words[1]. It first finds and connects to that node
-// with a read-only command, so the timing is that of a client that already knows the cluster.
+// Ask sends a command to the node that serves its key. words holds the command's name and arguments, and words[1] is
+// the key. The function first finds and connects to that node with a read-only command, so the timing is that of a
+// client that already knows the cluster.
 func Ask(
 	ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addrs []string, words []string,
 ) (Answer, error) {

@@ -35,8 +35,8 @@ const (
 	readsLocal  = "local"
 )
 
-// Leaders implements [client.Asker]. A node that does not know a shard's leader lists itself in CLUSTER SLOTS. With
-// local reads, Leaders also sends CLUSTER INFO to rule out that case.
+// Leaders implements [client.Asker]. A node that does not know a shard's leader lists itself in CLUSTER SLOTS. When
+// nodes serve reads locally, Leaders also sends CLUSTER INFO to rule out that case.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	var before, list, after resp.Reply
 	info := resp.AppendCommand(nil, "CLUSTER", "INFO")
@@ -108,7 +108,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		return client.Attempt{Reply: rep}
 	}
 	a := client.Attempt{Result: classifyFailure(r), Err: err}
-	// The reply belongs to another request, so all later replies would be mismatched too.
+	// The reply belongs to another request, so all later replies on this connection would be mismatched too.
 	if a.Result == client.Maybe && r.Kind != '-' {
 		c.Drop(addr)
 	}

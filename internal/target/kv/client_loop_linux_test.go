@@ -34,7 +34,8 @@ func TestEventLoopReportsCorrectOutcomeForUnusualReplies(t *testing.T) {
 		6: {"+O", history.Unknown, 1},
 		7: {"+OK\r\n+OK\r\n", history.OK, 1},
 	}
-	// The unusual replies repeat after this many tens of operations, so most operations stay in the event loop.
+	// Only every tenth operation may get an unusual reply, so most operations stay in the event loop. The pattern
+	// repeats after 10*period operations.
 	const every = 40
 	s, sends := newFake(t), map[int64]int{}
 	s.mu.Lock()

@@ -32,6 +32,7 @@ type fakeKV struct {
 	wg       sync.WaitGroup
 }
 
+// serveFakeKV runs a fake kvserver on ln until the test ends.
 func serveFake(t *testing.T, ln net.Listener) *fakeKV {
 	t.Helper()
 	s := &fakeKV{ln: ln, values: map[string]string{}}

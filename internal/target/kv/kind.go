@@ -20,7 +20,8 @@ var Kind = kind.Kind{
 	Actions: []string{
 		"leader.move", "member.add", "member.remove", "store.snapshot", "store.compact", "store.defragment",
 	},
-	Fixed: []string{"log", "shards"}, // The existing log on disk determines these settings.
+	// The existing log on disk determines these settings, so a restart cannot change them.
+	Fixed: []string{"log", "shards"},
 }
 
 // adminPaths lists the paths that kvserver's nodes serve on their admin socket.
@@ -32,7 +33,8 @@ var adminPaths = []string{
 
 var boolWords = []string{"true", "false"}
 
-// defencesOff maps each defence setting to the value that turns it off.
+// defenceOffValues maps each setting that enables one of kvserver's defences, such as load shedding, to the value that
+// turns the defence off.
 var defencesOff = map[string]string{
 	"defend": "false", "drop_abandoned": "false", "max_queue_wait": "0s", "step_down_after": "0s", "hand_over": "false",
 }
@@ -244,8 +246,9 @@ func checkSettings(config map[string]string) (out []kind.Mistake) {
 	return out
 }
 
-// Variants returns the --set overrides for one run of a hunt. Successive runs cycle through the read modes, log stores,
-// snapshot rates and timeouts. unreachable lists the moments that cannot occur with those overrides.
+// Variants returns the --set overrides for one run of a hunt (a random search for bugs). Successive runs cycle through
+// the read modes, log stores, snapshot rates and timeouts. unreachable names the events, such as a snapshot install,
+// that cannot occur with those overrides.
 func Variants(run int) (out [][]string, unreachable []string) {
 	const set = "target.config."
 	out = [][]string{{set + "reads=" + []string{"readindex", "lease"}[run%2]}}

@@ -36,12 +36,14 @@ const (
 // Server is the target that runs kvserver on a cluster's nodes. To avoid waiting for an election timeout, the first
 // node starts an election on its first start. With several shards, each node does so for its own shards.
 type Server struct {
-	config        map[string]any
-	downstream    map[string]any // the nodes' downstream settings; nil if they do not write through to a cache
-	mu            sync.Mutex
-	askers        map[askerKey]*kvserver.Asker // persistent connections for requests that are sent many times a second
-	nodeOverrides map[string]map[string]any    // settings that Reset has overridden, by node name
-	founderPeers  map[string][]peer            // the peer list of each founding member at its first start, by node name
+	config     map[string]any
+	downstream map[string]any // the nodes' downstream settings; nil if they do not write through to a cache
+	mu         sync.Mutex
+	// adminClients holds persistent connections for the admin requests that are sent many times a second.
+	askers        map[askerKey]*kvserver.Asker
+	nodeOverrides map[string]map[string]any // settings that Reset has overridden, by node name
+	// founderPeers holds, by node name, the peer list with which each of the cluster's initial members first started.
+	founderPeers map[string][]peer
 }
 
 // Open is the target's [kind.Constructor].
@@ -114,11 +116,11 @@ func (t *Server) exampleConfig() ([]byte, error) {
 // A peer holds the properties of a node that kvserver's configuration needs.
 type peer struct {
 	name  string
-	host  string // see [cluster.Node.Host]
+	host  string // the host name or IP address by which other nodes reach the node; see [cluster.Node.Host]
 	addr  netip.Addr
 	ip6   netip.Addr // invalid if the node has no IPv6 address
 	joins bool       // the node is added to a running cluster
-	cpus  int        // number of CPUs dedicated to the node; 0 if it shares the host's
+	cpus  int        // the number of CPUs dedicated to the node, or 0 if the node shares the host's CPUs
 }
 
 func peerOf(n *cluster.Node) peer {
@@ -129,8 +131,8 @@ func peerOf(n *cluster.Node) peer {
 	return p
 }
 
-// peers returns the peer list for n's configuration. A founding member keeps the list of its first start, as kvserver
-// requires.
+// peers returns the peer list for n's configuration. One of the cluster's initial members keeps the list of its first
+// start, as kvserver requires.
 func (t *Server) peers(n *cluster.Node) (peers []peer) {
 	for _, p := range n.Peers() {
 		peers = append(peers, peerOf(p))
@@ -272,7 +274,8 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	if err != nil {
 		return cluster.Status{}, err
 	}
-	// A leader is ready once it has applied the barrier of its term. A follower is ready once it knows a leader.
+	// A leader is ready once it has applied the Raft barrier entry of its term. A follower is ready once it knows a
+	// leader.
 	ready := func(g kvserver.GroupStatus) bool { return g.Leader != "" && (g.Role != "leader" || g.Readable) }
 	out := cluster.Status{
 		Node: n.Name(), Role: st.Role, Leader: st.Leader, Term: st.Term, Applied: st.Applied,
@@ -286,7 +289,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	return out, nil
 }
 
-// Metrics implements [cluster.Metered] with the Go runtime's counters and kvserver's own.
+// Metrics implements [cluster.Metered]. It returns the counters of the Go runtime and of kvserver.
 func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
 	return t.metrics(ctx, n.Admin())
 }
@@ -301,14 +304,15 @@ func (t *Server) metrics(ctx context.Context, admin string) (map[string]float64,
 	return flattenMetrics(m), nil
 }
 
-// Syncs implements [cluster.Syncing] with the WAL's fsyncs, which writes wait for.
+// Syncs implements [cluster.Syncing]. It returns the number and the total duration of the WAL's fsyncs, which writes
+// wait for.
 func (t *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
 	n, ok = metrics[run.LogFsyncs]
 	return n, metrics[run.LogFsyncTime], ok
 }
 
-// An askerKey identifies the connection for one kind of request to one admin socket. Each kind has its own connection,
-// so that no request waits for the reply to another kind.
+// An adminClientKey identifies the connection for one kind of request to one admin socket. Each kind has its own
+// connection, so that no request waits for the reply to another kind.
 type askerKey struct{ socket, requestKind string }
 
 func (t *Server) asker(socket, what string) *kvserver.Asker {

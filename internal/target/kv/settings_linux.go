@@ -79,7 +79,8 @@ func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 	return withDefences(c)
 }
 
-// withDefences returns c's settings, including the defences that are off.
+// settingsWithDefences returns c's settings, including the settings of the defences (such as load shedding) that are
+// turned off.
 func withDefences(c kvserver.Config) (map[string]string, error) {
 	set, err := fieldsAsSettings(c, managedFields)
 	all := maps.Clone(defencesOff)
@@ -87,8 +88,8 @@ func withDefences(c kvserver.Config) (map[string]string, error) {
 	return all, err
 }
 
-// fieldsAsSettings returns the JSON fields of v in the form in which a scenario writes them. It omits the fields listed
-// in without.
+// fieldsAsSettings returns the JSON fields of v in the form in which a scenario writes them. It leaves out the fields
+// that omit lists.
 func fieldsAsSettings(v any, without []string) (map[string]string, error) {
 	b, err := json.Marshal(v)
 	if err != nil {
