@@ -17,10 +17,11 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// accessFlags returns the arguments for a login and for TLS on the client port.
+// accessFlags returns etcd's command-line flags for authentication and for TLS on the client port.
 func accessFlags(a *access.Access) (flags []string) {
 	if a.HasLogin() {
-		flags = append(flags, "--bcrypt-cost=4") // at the default cost, a probe's login can time out on a busy host
+		// At the default bcrypt cost, the login for a status query can time out on a busy host.
+		flags = append(flags, "--bcrypt-cost=4")
 	}
 	if a.HasTLS() {
 		flags = append(flags, "--trusted-ca-file="+kind.CAFile, "--cert-file="+kind.CertFile,
@@ -66,8 +67,8 @@ func (t *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 	return nil
 }
 
-// explainError returns the access refusal that caused a query to fail, if there is one. Otherwise it returns err, with
-// a gRPC timeout converted by [normalizeTimeout].
+// explainError returns the authentication or TLS error that caused a query to fail, if there is one. Otherwise it
+// returns err, with a gRPC timeout converted by [normalizeTimeout].
 func (t *Server) explainError(ctx context.Context, n *cluster.Node, c *conn, err error) error {
 	if refused := c.refusal(); refused != nil {
 		return refused
@@ -78,7 +79,7 @@ func (t *Server) explainError(ctx context.Context, n *cluster.Node, c *conn, err
 	return normalizeTimeout(err)
 }
 
-// Admit implements [cluster.Guarded].
+// Admit implements [cluster.Guarded]. It performs the TLS handshake on conn if the node uses TLS.
 func (*Server) Admit(ctx context.Context, n *cluster.Node, conn net.Conn) (net.Conn, error) {
 	return n.Access().Secure(ctx, conn)
 }

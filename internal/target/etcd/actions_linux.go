@@ -120,7 +120,7 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 		return err
 	}
 	_, err = pb.NewClusterClient(c.ClientConn).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.GetID()})
-	if status.Code(err) == codes.NotFound { // an earlier request has already removed the member
+	if status.Code(err) == codes.NotFound { // An earlier request has already removed the member.
 		return nil
 	}
 	return asRejection(err)
@@ -182,14 +182,14 @@ func readSnapshot(ctx context.Context, api pb.MaintenanceClient) error {
 	return nil
 }
 
-// markers maps each maintenance operation to the series in /metrics that shows that the operation ran.
+// maintenanceMetrics maps each maintenance operation to the series in /metrics that shows that the operation ran.
 var markers = map[cluster.Maintenance]struct{ name, series string }{
 	cluster.Snapshot:   {"snapshots", "etcd_disk_backend_snapshot_duration_seconds_count"},
 	cluster.Compact:    {"compact_revision", "etcd_debugging_mvcc_compact_revision"},
 	cluster.Defragment: {"defragmentations", "etcd_disk_backend_defrag_duration_seconds_count"},
 }
 
-// Marker implements [cluster.Maintained].
+// Marker implements [cluster.Maintained]. It returns the value of a metric that changes when the operation op runs.
 func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
 	text, err := t.http.Get(ctx, n, httpURL(n.IP4(), clientPort)+"/metrics")
 	if err != nil {

@@ -69,7 +69,7 @@ const minDialTimeout = 20 * time.Millisecond
 // gRPC handshakes are expensive, and otherwise every client would start a new one with a slow node.
 func (c *caller) IsOpen(addr string) bool {
 	if c.watch != nil && c.watch.addr == addr {
-		return true // if the connection is broken, the next poll reports it
+		return true // If the connection is broken, the next poll of the watch reports the error.
 	}
 	conn := c.conns[addr]
 	if conn == nil || conn.GetState() != connectivity.Ready {
@@ -178,8 +178,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return a
 }
 
-// do sends an operation and fills in a, except for its revision. If the operation takes several requests, the error is
-// that of the request that decides the outcome.
+// do sends an operation and fills in the answer a, except for its revision. If the operation takes several requests,
+// the error is that of the request that decides the outcome.
 func (c *caller) do(ctx context.Context, addr string, req history.Request, a *catalog.Answer) (
 	reply history.Reply, h *pb.ResponseHeader, err error,
 ) {
@@ -199,7 +199,7 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 		}
 		return reply, r.GetHeader(), err
 	case req.Kind == history.Put, req.Kind == history.Delete && req.Value != "":
-		// a delete with a tombstone value is an ordinary put
+		// A delete with a tombstone value is an ordinary put.
 		r, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(req.Key), Value: []byte(req.Value)})
 		return reply, r.GetHeader(), err
 	case req.Kind == history.Delete:

@@ -126,7 +126,7 @@ func TestExternalKeyValueOperations(t *testing.T) {
 				swapped bool
 			}{
 				{req: history.Request{Kind: get}},
-				// an absent key does not match the empty string
+				// An absent key does not match the empty string.
 				{req: history.Request{Kind: cas, Expect: "", Value: "x"}},
 				{req: history.Request{Kind: add, Value: "a"}},
 				{req: history.Request{Kind: add, Value: "+b"}},

@@ -25,12 +25,12 @@ type conn struct {
 	*grpc.ClientConn
 	pb.KVClient
 	dialErr  atomic.Pointer[error]    // the error of the latest dial; nil if it succeeded
-	socket   atomic.Pointer[net.Conn] // the most recently dialed connection; nil before the first
+	socket   atomic.Pointer[net.Conn] // the most recently dialed connection, or nil before the first successful dial
 	timedOut bool                     // whether the latest request timed out
 }
 
-// flowWindow is a fixed flow-control window of the size that gRPC would grow it to. With a dynamic window, gRPC would
-// send a ping after each response to estimate the size.
+// flowWindowBytes is a fixed flow-control window, as large as gRPC would let a dynamic window grow. With a dynamic
+// window, gRPC would send a ping after each response to estimate the size.
 const flowWindow = 16 << 20
 
 // newConn creates a gRPC client for addr without connecting yet. gRPC reconnects with backoff when the connection
@@ -56,7 +56,8 @@ func newConn(
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(dial), grpc.WithUnaryInterceptor(l.interceptUnary),
 		grpc.WithStreamInterceptor(l.interceptStream),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)), // a reply may exceed the default of 4 MiB
+		// A reply may exceed the default limit of 4 MiB.
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithDisableRetry(), grpc.WithDisableServiceConfig(), grpc.WithIdleTimeout(0),
 		grpc.WithStaticStreamWindowSize(flowWindow), grpc.WithStaticConnWindowSize(flowWindow),
 		grpc.WithConnectParams(grpc.ConnectParams{
@@ -74,7 +75,7 @@ func newConn(
 	return c, nil
 }
 
-// refusal returns the [access.RefusedError] of the latest attempt to connect, or nil.
+// accessRefusal returns the [access.RefusedError] of the latest attempt to connect, or nil.
 func (c *conn) refusal() error {
 	if err := c.dialErr.Load(); err != nil && access.Refused(*err) {
 		return *err

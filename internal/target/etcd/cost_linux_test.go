@@ -37,7 +37,7 @@ type benchCluster struct {
 	cpuTime   func() time.Duration // returns the CPU time used so far by the nodes and the processes that serve their disks
 }
 
-// A load is a mix of operation kinds in equal shares.
+// An operationMix is a set of operation kinds that a benchmark sends in equal shares.
 type load struct {
 	name  string
 	kinds []history.Kind
@@ -56,7 +56,7 @@ func BenchmarkCost(b *testing.B) {
 		startSandboxed(b, ctx, "native", cluster.Config{Disk: cluster.DiskPlain}),
 	}
 	loads := []load{{"put", []history.Kind{history.Put}}, {"mixed", []history.Kind{history.Put, history.Get}}}
-	// keyed by cluster and load, with one value per round
+	// Both maps are keyed by the names of the cluster and the load, and hold one value per round.
 	rates, costs := map[string][]float64{}, map[string][]float64{}
 	for round := 0; b.Loop(); round++ {
 		for _, l := range loads {

@@ -75,10 +75,10 @@ func classifyError(err error, read bool) (result client.Result, broken bool) {
 	switch st.Code() {
 	case codes.DeadlineExceeded, codes.Canceled:
 		return client.Maybe, true
-	case codes.Unavailable: // returned by etcd itself, or by gRPC when the connection breaks
+	case codes.Unavailable: // This code comes from etcd itself, or from gRPC when the connection breaks.
 		broken = !strings.HasPrefix(st.Message(), "etcdserver: ")
 	}
-	if read { // a read changes nothing, so it is always safe to retry
+	if read { // A read changes nothing, so it is always safe to retry.
 		return client.Never, broken
 	}
 	return client.Maybe, broken

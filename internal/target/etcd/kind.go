@@ -77,7 +77,7 @@ var reservedFlags = map[string]string{
 	"quota-backend-bytes": "quota",
 }
 
-// checkSettings returns the mistakes in the heartbeat and election settings, and in the extra flags.
+// checkSettings returns the errors in the heartbeat and election settings, and in the extra flags.
 func checkSettings(config map[string]string) (out []kind.Mistake) {
 	bad := func(setting, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...)})

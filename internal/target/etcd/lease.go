@@ -43,7 +43,7 @@ func (l *locker) do(ctx context.Context, to *conn, req history.Request) (history
 	return catalog.Encode(reply), err
 }
 
-// inspect returns the holder of a lock. The read is linearizable regardless of the "reads" setting.
+// readLockHolder returns the holder of a lock. The read is linearizable regardless of the "reads" setting.
 func inspect(ctx context.Context, to *conn, key string) (catalog.Inspection, error) {
 	r, err := to.Range(ctx, &pb.RangeRequest{Key: []byte(key)})
 	return catalog.Inspection{Holder: firstValue(r.GetKvs())}, err
@@ -88,13 +88,14 @@ func (l *locker) estimateElectionTimeout(ctx context.Context, to *conn) error {
 	return err
 }
 
-// renew sends one keep-alive. A leader answers it without a quorum, so "no such lease" is confirmed by a read.
+// renew sends one keep-alive for the lease. A leader replies to a keep-alive without consulting a quorum, so renew
+// confirms a "no such lease" reply with a linearizable read.
 func (l *locker) renew(ctx context.Context, to *conn, key, holder string) (catalog.Renewal, error) {
 	stream, err := pb.NewLeaseClient(to).LeaseKeepAlive(ctx)
 	if err == nil {
 		err = stream.Send(&pb.LeaseKeepAliveRequest{ID: l.leaseID})
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, Recv returns the actual error
+	if err != nil && !errors.Is(err, io.EOF) { // If Send returns io.EOF, Recv returns the actual error.
 		return catalog.Renewal{}, err
 	}
 	r, err := stream.Recv()

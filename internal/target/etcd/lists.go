@@ -14,7 +14,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A list is the state of one key in the txn workload. Its value is a sequence of decimal numbers, each preceded by a
+// A txnList is the state of one key in the txn workload. Its value is a sequence of decimal numbers, each preceded by a
 // space.
 type list struct {
 	key, text string

@@ -129,7 +129,8 @@ func (l *login) interceptUnary(
 		}
 		token = l.token.Load()
 		err = invoke(withToken(ctx, token), method, req, reply, cc, options...)
-		if needsToken(err) || (*token == "" && isPermissionDenied(err)) { // the node has restarted again, or auth was just enabled
+		// The node has restarted again, or authentication has just been enabled.
+		if needsToken(err) || (*token == "" && isPermissionDenied(err)) {
 			return loginError{err}
 		}
 	}
@@ -162,7 +163,7 @@ func checkReadAccess(ctx context.Context, cc *grpc.ClientConn, key string) error
 	return err
 }
 
-// Admit implements [client.Admitter].
+// Admit implements [client.Admitter]. It tests the client's credentials by reading key.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	deadline, _ := ctx.Deadline()
 	if err := c.Open(ctx, addr, deadline); err != nil {

@@ -14,7 +14,7 @@ import (
 	"brownout/cluster"
 )
 
-// replaceTimeout bounds the replacement of a member.
+// memberReplaceTimeout limits the time for removing a member that lost its data and adding it again.
 const replaceTimeout = 3 * time.Second
 
 // lostData reports whether n was started before and its data directory is gone. It also records that n has been
@@ -76,8 +76,8 @@ func (t *Server) replaceMemberVia(ctx context.Context, via, n *cluster.Node) (st
 	return initialCluster(added.GetMembers(), n), nil
 }
 
-// waitUntilPeersKnow waits until every peer that responds lists the new member id. At startup, n gets its identity from
-// one of the peers, and a peer that is behind would give it the old member's.
+// waitUntilPeersListMember waits until every peer that responds lists the new member id. At startup, n gets its
+// identity from one of the peers, and a peer that is behind would give n the old member's identity.
 func (t *Server) waitUntilPeersKnow(ctx context.Context, n *cluster.Node, id uint64) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()

@@ -17,7 +17,7 @@ import (
 	"brownout/internal/telemetry/scrape"
 )
 
-// A series describes how one of etcd's metrics is stored in brownout's samples.
+// A metricMapping describes how one of etcd's metrics is stored in brownout's samples.
 type series struct {
 	name  string
 	scale float64 // the factor that converts etcd's unit to brownout's
@@ -53,7 +53,7 @@ const scrapeInterval = time.Second
 // scrapeSlack makes a scrape due slightly early, so that it does not slip to the sampler's next tick.
 const scrapeSlack = 50 * time.Millisecond
 
-// fsyncBuckets is the histogram of the WAL's fsync latency.
+// fsyncBucketsMetric is the name of etcd's histogram of the WAL's fsync latency.
 const fsyncBuckets = "etcd_disk_wal_fsync_duration_seconds_bucket"
 
 // A scraper fetches /metrics from nodes. Its zero value is ready for use.
@@ -77,7 +77,7 @@ func (s *scraper) scrapeIfDue(ctx context.Context, n *cluster.Node, v map[string
 		return nil
 	}
 	node.nextScrape = time.Now().Add(scrapeInterval - scrapeSlack)
-	if len(n.Peers()) > 9 { // responses have histograms for each peer, so scrape large clusters less often
+	if len(n.Peers()) > 9 { // A response has histograms for each peer, so scrape large clusters less often.
 		node.nextScrape = node.nextScrape.Add(scrapeInterval)
 	}
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
@@ -129,7 +129,7 @@ func parseMetrics(text []byte, v map[string]float64) error {
 	return err
 }
 
-// Metrics implements [cluster.Metered]. Raft's state is read on every call, the rest once a second.
+// Metrics implements [cluster.Metered]. It reads Raft's state on every call, and the other metrics once a second.
 func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
 	st, _, err := t.queryStatus(ctx, n)
 	if err != nil {
@@ -144,7 +144,8 @@ func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 	return v, t.metrics.scrapeIfDue(ctx, n, v)
 }
 
-// Syncs implements [cluster.Syncing] with the WAL's fsyncs, which writes wait for.
+// Syncs implements [cluster.Syncing]. It returns the number and the total duration of the WAL's fsyncs, which writes
+// wait for.
 func (t *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
 	n, ok = metrics[run.LogFsyncs]
 	return n, metrics[run.LogFsyncTime], ok

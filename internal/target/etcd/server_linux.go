@@ -40,15 +40,16 @@ type Server struct {
 	http    inside.HTTP
 
 	statusSeen  atomic.Bool // set once any node has reported its status
-	authMu      sync.Mutex  // held in enableAuth
+	authMu      sync.Mutex  // authMu is held while enableAuth turns on authentication.
 	authEnabled atomic.Bool
 
-	mu                   sync.Mutex
-	conns                map[string]*conn  // keyed by node name
-	memberNames          map[uint64]string // member names, keyed by member ID
-	started              map[string]bool   // the nodes that have been started at least once
-	joining              map[string]string // --initial-cluster for the next start of a new member
-	maxCompactedRevision int64             // the highest compacted revision that Digests has seen
+	mu          sync.Mutex
+	conns       map[string]*conn  // the connection to each node, keyed by node name
+	memberNames map[uint64]string // member names, keyed by member ID
+	started     map[string]bool   // the nodes that have been started at least once
+	// joinClusterFlags holds, by node name, the value of --initial-cluster for the next start of a new member.
+	joining              map[string]string
+	maxCompactedRevision int64 // the highest compacted revision that Digests has seen
 }
 
 // Speaking returns a Server that only queries the status of a program that speaks etcd's protocol on port.
@@ -96,7 +97,7 @@ func (t *Server) Ping() cluster.Ping {
 	return cluster.Ping{Request: "OPTIONS * HTTP/1.1\r\nHost: etcd\r\n\r\n", Answers: []string{"HTTP/1.1 200"}}
 }
 
-// peerURL is where the other members reach n.
+// peerURL returns the URL at which the other members reach n.
 func peerURL(n *cluster.Node) string { return fmt.Sprintf("http://%s:%d", n.Host(), peerPort) }
 
 // Command implements [cluster.Target]. After the first start etcd ignores the initial-cluster flags, unless its data is
@@ -116,7 +117,8 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		members = joins
 		state = "existing"
 	} else if lost && n.IsMember() {
-		if updated, err := t.replaceMember(n); err == nil { // on failure, etcd starts and reports that it was a member before
+		// If the replacement fails, etcd starts anyway and reports that it was a member before.
+		if updated, err := t.replaceMember(n); err == nil {
 			members = updated
 			state = "existing"
 		}
@@ -139,8 +141,8 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		"--listen-peer-urls=" + httpURL(n.IP4(), peerPort), "--initial-advertise-peer-urls=" + peerURL(n),
 		"--listen-client-urls=" + listen, "--advertise-client-urls=" + clients,
 		"--initial-cluster=" + members, "--initial-cluster-state=" + state,
-		// With the strict check, a member that lost its data cannot be replaced until the others have been connected
-		// for 5 s.
+		// With the strict check, a member that lost its data cannot be replaced until the other members have been
+		// connected for 5 s.
 		"--strict-reconfig-check=false",
 	}
 	return cluster.Command{
@@ -255,7 +257,7 @@ func (t *Server) conn(n *cluster.Node) (*conn, error) {
 	return c, err
 }
 
-// Digests implements [cluster.Replicated]: a hash of all keys and their history.
+// Digests implements [cluster.Replicated]. It returns a hash of all keys and their history.
 func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*inside.Within)
 	defer cancel()
@@ -271,11 +273,11 @@ func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 	t.maxCompactedRevision = max(t.maxCompactedRevision, h.GetCompactRevision())
 	behind := max(h.GetCompactRevision(), 0) < t.maxCompactedRevision
 	t.mu.Unlock()
-	if behind { // this node's hash covers more history than the other nodes' hashes
+	if behind { // This node's hash covers more history than the other nodes' hashes, so they cannot be compared.
 		return nil, errors.New("the node has not applied the latest compaction")
 	}
 	revision := h.GetHashRevision()
-	if revision == 0 { // etcd 3.5 does not report the hash's revision
+	if revision == 0 { // etcd 3.5 does not report the hash's revision.
 		revision = h.GetHeader().GetRevision()
 	}
 	return []cluster.Digest{{Applied: uint64(revision), SHA256: fmt.Sprintf("crc32 %08x from revision %d on", h.GetHash(), h.GetCompactRevision())}}, nil

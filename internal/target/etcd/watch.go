@@ -13,11 +13,12 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// watchWindows are small fixed flow-control windows. They keep gRPC from growing its buffers, so that a slow watcher
-// slows the node's stream.
+// watchDialOptions set small fixed flow-control windows. They keep gRPC from growing its buffers, so that a slow
+// watcher slows the node's stream.
 var watchWindows = []grpc.DialOption{grpc.WithStaticStreamWindowSize(64 << 10), grpc.WithStaticConnWindowSize(1 << 20)}
 
-// A watchStream is a gRPC stream with one watch. It does not require a leader, so it stays on a partitioned node.
+// A watchStream is a gRPC stream with one watch. It does not require the node to have a leader, so it stays open on a
+// partitioned node.
 type watchStream struct {
 	addr      string
 	stream    pb.Watch_WatchClient
@@ -88,7 +89,7 @@ func (c *caller) poll(ctx context.Context, q catalog.Query) (a catalog.Answer) {
 	}
 	if q.Progress {
 		progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
-		_ = w.stream.Send(&pb.WatchRequest{RequestUnion: progress}) // Recv reports a broken stream
+		_ = w.stream.Send(&pb.WatchRequest{RequestUnion: progress}) // If the stream is broken, Recv reports the error.
 	}
 	wait := time.NewTimer(time.Duration(q.WaitMS) * time.Millisecond)
 	defer wait.Stop()
