@@ -362,7 +362,7 @@ func TestClientReturnsToItsAssignedNodeAfterOutage(t *testing.T) {
 	})
 }
 
-func TestRoundRobinRotatesOverTheNodesThatReply(t *testing.T) {
+func TestRoundRobinSkipsUnreachableNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeStore("n1")
 		clients := s.dial(t, "client", "round_robin", 1)
