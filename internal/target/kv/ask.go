@@ -34,7 +34,7 @@ func Ask(
 	var errs []error
 	for _, addr := range addrs {
 		for range 1 + maxRedirects {
-			a, next, err := askNode(ctx, dial, addr, addrs, words)
+			a, next, err := sendToNode(ctx, dial, addr, addrs, words)
 			if err == nil && next == "" {
 				return a, nil
 			} else if err != nil {
@@ -47,8 +47,8 @@ func Ask(
 	return Answer{}, fmt.Errorf("no node serves %s: %w", words[1], errors.Join(errs...))
 }
 
-// askNode sends a command to one node. If that node does not serve the key, next is the address to try instead.
-func askNode(
+// sendToNode sends a command to one node. If that node does not serve the key, next is the address to try instead.
+func sendToNode(
 	ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addr string, addrs, words []string,
 ) (a Answer, next string, err error) {
 	conn, err := dial(ctx, addr)

@@ -40,13 +40,13 @@ const (
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	var before, list, after resp.Reply
 	info := resp.AppendCommand(nil, "CLUSTER", "INFO")
-	ask := resp.AppendCommand(nil, "CLUSTER", "SLOTS")
+	request := resp.AppendCommand(nil, "CLUSTER", "SLOTS")
 	answers := []*resp.Reply{&list}
 	if c.localReads {
-		ask = slices.Concat(info, ask, info)
+		request = slices.Concat(info, request, info)
 		answers = []*resp.Reply{&before, &list, &after}
 	}
-	_, err := c.Ask(ctx, addr, deadline, ask, resp.Into(answers...))
+	_, err := c.Ask(ctx, addr, deadline, request, resp.Into(answers...))
 	switch {
 	case err != nil:
 		return nil, err
@@ -82,7 +82,7 @@ type caller struct {
 	client.Conns
 	to         workload.Cluster
 	localReads bool // each node serves reads from its own state
-	out        []byte
+	requestBuf []byte
 }
 
 // Encode implements [client.Simple].
@@ -97,9 +97,9 @@ func (*caller) Decode(req history.Request, in *bufio.Reader) (history.Reply, err
 
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	c.out = resp.AppendRequest(c.out[:0], req, "CAS")
+	c.requestBuf = resp.AppendRequest(c.requestBuf[:0], req, "CAS")
 	var r resp.Reply
-	sent, err := c.Ask(ctx, addr, deadline, c.out, resp.Into(&r))
+	sent, err := c.Ask(ctx, addr, deadline, c.requestBuf, resp.Into(&r))
 	if err != nil {
 		return client.NoReply(sent, err)
 	}

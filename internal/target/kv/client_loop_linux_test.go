@@ -36,13 +36,13 @@ func TestEventLoopReportsCorrectOutcomeForUnusualReplies(t *testing.T) {
 	}
 	// Only every tenth operation may get an unusual reply, so most operations stay in the event loop. The pattern
 	// repeats after 10*period operations.
-	const every = 40
-	s, sends := newFake(t), map[int64]int{}
+	const period = 40
+	s, sends := newFakeKV(t), map[int64]int{}
 	s.mu.Lock()
 	s.intercept = func(args []string) (string, bool) {
 		id, _ := strconv.ParseInt(strings.TrimPrefix(args[len(args)-1], "v"), 10, 64)
 		sends[id]++
-		if a, ok := answers[id/10%every]; ok && id%10 == 0 && sends[id] == 1 {
+		if a, ok := answers[id/10%period]; ok && id%10 == 0 && sends[id] == 1 {
 			return a.text, true
 		}
 		return "", false
@@ -78,7 +78,7 @@ func TestEventLoopReportsCorrectOutcomeForUnusualReplies(t *testing.T) {
 	}
 	s.close()
 	for _, op := range ops {
-		a, unusual := answers[op.ID/10%every]
+		a, unusual := answers[op.ID/10%period]
 		if !unusual || op.ID%10 != 0 {
 			a.want, a.sends = history.OK, 1
 		}
@@ -89,8 +89,8 @@ func TestEventLoopReportsCorrectOutcomeForUnusualReplies(t *testing.T) {
 	}
 }
 
-func TestClientContinuesAPartialWrite(t *testing.T) {
-	s := newFake(t)
+func TestClientSendsTheRestOfAPartiallyWrittenRequest(t *testing.T) {
+	s := newFakeKV(t)
 	c, err := NewDialer().Dial(t.Context(),
 		workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: s.addr()}}})
 	if err != nil {

@@ -25,15 +25,15 @@ type fakeKV struct {
 	ln        net.Listener
 	intercept func(args []string) (string, bool)
 
-	mu       sync.Mutex
-	values   map[string]string
-	received []string
-	conns    []net.Conn
-	wg       sync.WaitGroup
+	mu               sync.Mutex
+	values           map[string]string
+	receivedCommands []string
+	conns            []net.Conn
+	wg               sync.WaitGroup
 }
 
 // serveFakeKV runs a fake kvserver on ln until the test ends.
-func serveFake(t *testing.T, ln net.Listener) *fakeKV {
+func serveFakeKV(t *testing.T, ln net.Listener) *fakeKV {
 	t.Helper()
 	s := &fakeKV{ln: ln, values: map[string]string{}}
 	s.wg.Go(func() {
@@ -52,24 +52,24 @@ func serveFake(t *testing.T, ln net.Listener) *fakeKV {
 	return s
 }
 
-func newFake(t *testing.T) *fakeKV {
+func newFakeKV(t *testing.T) *fakeKV {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return serveFake(t, ln)
+	return serveFakeKV(t, ln)
 }
 
 func (s *fakeKV) addr() string { return s.ln.Addr().String() }
 
 func (s *fakeKV) close() {
 	s.ln.Close()
-	s.hangUp()
+	s.closeConns()
 	s.wg.Wait()
 }
 
-func (s *fakeKV) hangUp() {
+func (s *fakeKV) closeConns() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.conns {
@@ -81,7 +81,7 @@ func (s *fakeKV) hangUp() {
 func (s *fakeKV) commands() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]string(nil), s.received...)
+	return append([]string(nil), s.receivedCommands...)
 }
 
 func (s *fakeKV) serve(conn net.Conn) {
@@ -96,7 +96,7 @@ func (s *fakeKV) serve(conn net.Conn) {
 		for i, a := range r.List {
 			args[i] = a.Text
 		}
-		out := s.answer(args)
+		out := s.replyTo(args)
 		switch out {
 		case "":
 			return
@@ -116,10 +116,10 @@ func bulkReply(v string, exists bool) string {
 	return fmt.Sprintf("$%d\r\n%s\r\n", len(v), v)
 }
 
-func (s *fakeKV) answer(args []string) string {
+func (s *fakeKV) replyTo(args []string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.received = append(s.received, strings.Join(args, " "))
+	s.receivedCommands = append(s.receivedCommands, strings.Join(args, " "))
 	if s.intercept != nil {
 		if out, ok := s.intercept(args); ok {
 			return out
@@ -148,7 +148,7 @@ func (s *fakeKV) answer(args []string) string {
 	return "-ERR unknown command\r\n"
 }
 
-func dialTo(t *testing.T, prefer string, servers ...*fakeKV) workload.Client {
+func newClientFor(t *testing.T, prefer string, servers ...*fakeKV) workload.Client {
 	t.Helper()
 	var endpoints []workload.Endpoint
 	for i, s := range servers {
@@ -182,8 +182,8 @@ func stringPtr(s string) *string { return &s }
 var putRequest = history.Request{Kind: history.Put, Key: "k", Value: "v"}
 
 func TestClientExecutesEachKeyValueOperation(t *testing.T) {
-	s := newFake(t)
-	c := dialTo(t, "leader", s)
+	s := newFakeKV(t)
+	c := newClientFor(t, "leader", s)
 	ok := history.Reply{Outcome: history.OK, Node: "n1"}
 	for _, step := range []struct {
 		name string
@@ -208,7 +208,7 @@ func TestClientExecutesEachKeyValueOperation(t *testing.T) {
 	}
 }
 
-func TestClientMapsErrorRepliesToOutcomes(t *testing.T) {
+func TestClientReportsErrorRepliesAsFailedOrUnknown(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		answer string
@@ -228,7 +228,7 @@ func TestClientMapsErrorRepliesToOutcomes(t *testing.T) {
 		{"a redirect that says nothing: failed", "-MOVED\r\n", history.Fail, "more"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newFake(t)
+			s := newFakeKV(t)
 			answer := tt.answer
 			if answer == "self" {
 				answer = "-MOVED 0 " + s.addr() + "\r\n"
@@ -245,7 +245,7 @@ func TestClientMapsErrorRepliesToOutcomes(t *testing.T) {
 			if answer == "…" {
 				timeout = time.Second
 			}
-			rep := doWithTimeout(t, dialTo(t, "leader", s), timeout, putRequest)
+			rep := doWithTimeout(t, newClientFor(t, "leader", s), timeout, putRequest)
 			n := len(s.commands())
 			if rep.Outcome != tt.want || rep.Node != "n1" || (n == 1) != (tt.asked == "1") {
 				t.Errorf("outcome %s of %s after %d tries (%v), want %s after %s", rep.Outcome, rep.Node, n, rep.Err,
@@ -255,10 +255,10 @@ func TestClientMapsErrorRepliesToOutcomes(t *testing.T) {
 	}
 }
 
-func TestRefusedConnectionYieldsFailOutcome(t *testing.T) {
-	s := newFake(t)
+func TestPutFailsDefinitelyWhenConnectionIsRefused(t *testing.T) {
+	s := newFakeKV(t)
 	s.close()
-	if rep := doWithTimeout(t, dialTo(t, "leader", s), 100*time.Millisecond, putRequest); rep.Outcome != history.Fail {
+	if rep := doWithTimeout(t, newClientFor(t, "leader", s), 100*time.Millisecond, putRequest); rep.Outcome != history.Fail {
 		t.Errorf("outcome %s (%v), want fail: nothing was sent", rep.Outcome, rep.Err)
 	}
 }
@@ -266,7 +266,7 @@ func TestRefusedConnectionYieldsFailOutcome(t *testing.T) {
 // The client must remember a redirect for the key's shard, and for no other shard.
 func TestClientTracksLeaderPerShard(t *testing.T) {
 	const shards = 2
-	servers := []*fakeKV{newFake(t), newFake(t)}
+	servers := []*fakeKV{newFakeKV(t), newFakeKV(t)}
 	for i, s := range servers {
 		s.intercept = func(args []string) (string, bool) {
 			if to := slots.ShardOf(args[1], shards); to != i {
@@ -299,8 +299,8 @@ func TestClientTracksLeaderPerShard(t *testing.T) {
 
 // With local reads, a follower does not redirect reads. The client must still read from the leader, because the final
 // reads of a run must find all acknowledged writes.
-func TestLocalReadsGoToTheLeader(t *testing.T) {
-	behind, leader := newFake(t), newFake(t)
+func TestClientReadsFromLeaderEvenIfFollowersServeReads(t *testing.T) {
+	behind, leader := newFakeKV(t), newFakeKV(t)
 	host, port, _ := net.SplitHostPort(leader.addr())
 	behind.intercept = func(args []string) (string, bool) {
 		if args[0] != "CLUSTER" {
@@ -325,9 +325,9 @@ func TestLocalReadsGoToTheLeader(t *testing.T) {
 }
 
 func TestClientFollowsRedirectsInEachRoutingMode(t *testing.T) {
-	a, b, leader := newFake(t), newFake(t), newFake(t)
-	point := func([]string) (string, bool) { return "-MOVED 0 " + leader.addr() + "\r\n", true }
-	a.intercept, b.intercept = point, point
+	a, b, leader := newFakeKV(t), newFakeKV(t), newFakeKV(t)
+	redirectToLeader := func([]string) (string, bool) { return "-MOVED 0 " + leader.addr() + "\r\n", true }
+	a.intercept, b.intercept = redirectToLeader, redirectToLeader
 	for _, tt := range []struct {
 		prefer        string
 		wantA, wantB  int
@@ -338,8 +338,8 @@ func TestClientFollowsRedirectsInEachRoutingMode(t *testing.T) {
 		{"any", 4, 0, 4},
 		{"n3", 0, 0, 4},
 	} {
-		a.received, b.received, leader.received = nil, nil, nil
-		c := dialTo(t, tt.prefer, a, b, leader)
+		a.receivedCommands, b.receivedCommands, leader.receivedCommands = nil, nil, nil
+		c := newClientFor(t, tt.prefer, a, b, leader)
 		for range 4 {
 			if rep := doWithTimeout(t, c, 5*time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n3" {
 				t.Fatalf("%s: %+v", tt.prefer, rep)
@@ -353,8 +353,8 @@ func TestClientFollowsRedirectsInEachRoutingMode(t *testing.T) {
 }
 
 func TestClientSwitchesNodeWhenLeaderDies(t *testing.T) {
-	a, b := newFake(t), newFake(t)
-	c := dialTo(t, "leader", a, b)
+	a, b := newFakeKV(t), newFakeKV(t)
+	c := newClientFor(t, "leader", a, b)
 	if rep := doWithTimeout(t, c, 5*time.Second, putRequest); rep.Node != "n1" {
 		t.Fatalf("first operation: %+v", rep)
 	}
@@ -368,14 +368,14 @@ func TestClientSwitchesNodeWhenLeaderDies(t *testing.T) {
 	}
 }
 
-func TestClientIsUsableAfterUnknownOutcome(t *testing.T) {
-	s := newFake(t)
+func TestClientIsUsableAfterARequestTimesOut(t *testing.T) {
+	s := newFakeKV(t)
 	n := 0
 	s.intercept = func([]string) (string, bool) {
 		n++
 		return "…", n == 1
 	}
-	c := dialTo(t, "leader", s)
+	c := newClientFor(t, "leader", s)
 	if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Outcome != history.Unknown {
 		t.Fatalf("silence: %+v", rep)
 	}

@@ -31,11 +31,11 @@ var adminPaths = []string{
 	"/fault/gcpause", "/fault/gcstorm", "/fault/lock", "/fault/codec", "/fault/clock",
 }
 
-var boolWords = []string{"true", "false"}
+var boolChoices = []string{"true", "false"}
 
 // defenceOffValues maps each setting that enables one of kvserver's defences, such as load shedding, to the value that
 // turns the defence off.
-var defencesOff = map[string]string{
+var defenceOffValues = map[string]string{
 	"defend": "false", "drop_abandoned": "false", "max_queue_wait": "0s", "step_down_after": "0s", "hand_over": "false",
 }
 
@@ -140,7 +140,7 @@ var settings = []kind.Setting{
 		"snapshot-names", "hang-after-election",
 		"vote-not-stored", "snapshot-off-by-one", "stale-term-accepted",
 	}, Default: "none", Doc: "a planted bug that the checker should find; needs allow_bugs"},
-	{Name: "allow_bugs", Form: kind.Word, Words: boolWords, Default: "false", Doc: "allows planted bugs (see bug)"},
+	{Name: "allow_bugs", Form: kind.Word, Words: boolChoices, Default: "false", Doc: "allows planted bugs (see bug)"},
 	{
 		Name: "cache_miss", Form: kind.Time, Least: 0, Most: int64(time.Second), Default: "0s",
 		Doc: "after a restart, the first read of each key takes this long, one read at a time; 0s is off",
@@ -150,9 +150,9 @@ var settings = []kind.Setting{
 		Default: "200ms",
 		Doc:     "a cache miss that takes longer fails and leaves its key uncached",
 	},
-	{Name: "defend", Form: kind.Word, Words: boolWords, Default: "false", Doc: "turns all defences on"},
+	{Name: "defend", Form: kind.Word, Words: boolChoices, Default: "false", Doc: "turns all defences on"},
 	{
-		Name: "drop_abandoned", Form: kind.Word, Words: boolWords, Default: "false",
+		Name: "drop_abandoned", Form: kind.Word, Words: boolChoices, Default: "false",
 		Doc: "defence: drop queued writes whose client has closed its connection",
 	},
 	{
@@ -164,7 +164,7 @@ var settings = []kind.Setting{
 		Doc: "defence: a leader steps down if one append to its log takes this long; 0s is off, or 1s with defend",
 	},
 	{
-		Name: "hand_over", Form: kind.Word, Words: boolWords, Default: "false",
+		Name: "hand_over", Form: kind.Word, Words: boolChoices, Default: "false",
 		Doc: "defence: a leader whose disk, CPU or link is much slower than its followers' hands over",
 	},
 	{
@@ -227,8 +227,8 @@ func checkSettings(config map[string]string) (out []kind.Mistake) {
 	if b := config["bug"]; b != "" && b != "none" && config["allow_bugs"] != "true" {
 		addMistake("bug", "%s is a planted bug and requires allow_bugs: true", b)
 	}
-	for _, name := range slices.Sorted(maps.Keys(defencesOff)) {
-		if config["defend"] == "true" && config[name] == defencesOff[name] {
+	for _, name := range slices.Sorted(maps.Keys(defenceOffValues)) {
+		if config["defend"] == "true" && config[name] == defenceOffValues[name] {
 			addMistake(name, "defend: true turns %s on; remove defend and list the defences that you want", name)
 		}
 	}

@@ -69,7 +69,7 @@ func TestEveryLockModeIsLinearizable(t *testing.T) {
 
 // runClients runs concurrent clients that send random operations on a few keys, and returns their history.
 func runClients(t *testing.T, endpoints []workload.Endpoint) (ops []history.Op) {
-	const clients, each, keys = 8, 400, 5
+	const clients, opsPerClient, keys = 8, 400, 5
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	d := NewDialer()
@@ -84,7 +84,7 @@ func runClients(t *testing.T, endpoints []workload.Endpoint) (ops []history.Op) 
 			defer c.Close()
 			rng := rand.New(rand.NewPCG(uint64(n), 1))
 			last, id := map[string]*string{}, n
-			for i := range each {
+			for i := range opsPerClient {
 				o := history.Op{Client: id, Key: fmt.Sprint("k", rng.IntN(keys)), Kind: history.Get}
 				value := fmt.Sprintf("%d.%d", n, i)
 				switch r := rng.IntN(10); {

@@ -31,11 +31,11 @@ func (t *Server) AddMember(ctx context.Context, _, n *cluster.Node, start func(c
 	if err := start(ctx); err != nil {
 		return err
 	}
-	if err := poll(ctx, func() error { _, err := t.Status(ctx, n); return err }); err != nil {
+	if err := retryUntilSuccess(ctx, func() error { _, err := t.Status(ctx, n); return err }); err != nil {
 		return fmt.Errorf("wait for %s to start: %w", n.Name(), err)
 	}
 	req := kvserver.MemberRequest{
-		Peer: peerOf(n).member(),
+		Peer: peerOf(n).toRaftPeer(),
 	}
 	for req.Shard = range t.Shards() {
 		leader, err := t.waitForLeader(ctx, n, req.Shard)
@@ -72,7 +72,7 @@ func (t *Server) RemoveMember(ctx context.Context, _, n *cluster.Node) error {
 
 // waitForLeader waits until one of n's peers leads a shard and serves reads, and returns that peer.
 func (t *Server) waitForLeader(ctx context.Context, n *cluster.Node, shard int) (leader *cluster.Node, err error) {
-	err = poll(ctx, func() error {
+	err = retryUntilSuccess(ctx, func() error {
 		var term uint64
 		for _, p := range n.Peers() {
 			st, err := t.status(ctx, p)
@@ -96,11 +96,11 @@ func (t *Server) waitForLeader(ctx context.Context, n *cluster.Node, shard int) 
 func (t *Server) status(ctx context.Context, n *cluster.Node) (kvserver.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
-	return t.asker(n.Admin(), "status").Status(ctx)
+	return t.adminClient(n.Admin(), "status").Status(ctx)
 }
 
-// poll calls try until it succeeds. If ctx ends first, poll returns the last error of try.
-func poll(ctx context.Context, try func() error) error {
+// retryUntilSuccess calls try until it succeeds. If ctx ends first, poll returns the last error of try.
+func retryUntilSuccess(ctx context.Context, try func() error) error {
 	for {
 		err := try()
 		if err == nil {

@@ -63,7 +63,7 @@ func startInNamespace(t *testing.T) (*fakeKV, *workload.Generator, workload.Spec
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := serveFake(t, ln)
+	s := serveFakeKV(t, ln)
 	dir := t.TempDir()
 	g, err := workload.Start(t.Context(), "/proc/self/exe", ns, filepath.Join(dir, "load.log"), "test")
 	if err != nil {
@@ -164,7 +164,7 @@ func TestLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 	}
 }
 
-func TestStoppedRunKeepsItsHistory(t *testing.T) {
+func TestCanceledLoadStillWritesItsHistory(t *testing.T) {
 	_, g, spec := startInNamespace(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
 	defer cancel()
@@ -181,7 +181,7 @@ func TestStoppedRunKeepsItsHistory(t *testing.T) {
 	}
 }
 
-func TestKilledGeneratorIsReportedAndItsHistoryRecovered(t *testing.T) {
+func TestKilledLoadGeneratorIsReportedAndItsHistoryRecovered(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
 	_, g, spec := startInNamespace(t)

@@ -40,7 +40,7 @@ type Server struct {
 	downstream map[string]any // the nodes' downstream settings; nil if they do not write through to a cache
 	mu         sync.Mutex
 	// adminClients holds persistent connections for the admin requests that are sent many times a second.
-	askers        map[askerKey]*kvserver.Asker
+	adminClients  map[adminClientKey]*kvserver.Asker
 	nodeOverrides map[string]map[string]any // settings that Reset has overridden, by node name
 	// founderPeers holds, by node name, the peer list with which each of the cluster's initial members first started.
 	founderPeers map[string][]peer
@@ -54,7 +54,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) { return New(p.Config
 func New(settings map[string]string) (*Server, error) {
 	t := &Server{
 		config: map[string]any{}, nodeOverrides: map[string]map[string]any{},
-		askers: map[askerKey]*kvserver.Asker{},
+		adminClients: map[adminClientKey]*kvserver.Asker{},
 	}
 	t.founderPeers = map[string][]peer{}
 	var errs []error
@@ -101,9 +101,9 @@ func jsonValue(value string) any {
 
 // validate checks the settings with kvserver's own configuration parser.
 func (t *Server) validate() error {
-	probe, err := t.exampleConfig()
+	config, err := t.exampleConfig()
 	if err == nil {
-		_, err = kvserver.ParseConfig(probe)
+		_, err = kvserver.ParseConfig(config)
 	}
 	return err
 }
@@ -115,16 +115,16 @@ func (t *Server) exampleConfig() ([]byte, error) {
 
 // A peer holds the properties of a node that kvserver's configuration needs.
 type peer struct {
-	name  string
-	host  string // the host name or IP address by which other nodes reach the node; see [cluster.Node.Host]
-	addr  netip.Addr
-	ip6   netip.Addr // invalid if the node has no IPv6 address
-	joins bool       // the node is added to a running cluster
-	cpus  int        // the number of CPUs dedicated to the node, or 0 if the node shares the host's CPUs
+	name                string
+	host                string // the host name or IP address by which other nodes reach the node; see [cluster.Node.Host]
+	addr                netip.Addr
+	ip6                 netip.Addr // invalid if the node has no IPv6 address
+	joinsRunningCluster bool       // the node is added to a running cluster
+	dedicatedCPUs       int        // the number of CPUs dedicated to the node, or 0 if the node shares the host's CPUs
 }
 
 func peerOf(n *cluster.Node) peer {
-	p := peer{name: n.Name(), host: n.Host(), addr: n.IP4(), joins: !n.Founder(), cpus: n.OwnCPUs()}
+	p := peer{name: n.Name(), host: n.Host(), addr: n.IP4(), joinsRunningCluster: !n.Founder(), dedicatedCPUs: n.OwnCPUs()}
 	if cluster.HasIP6() {
 		p.ip6 = n.IP6()
 	}
@@ -148,8 +148,8 @@ func (t *Server) peers(n *cluster.Node) (peers []peer) {
 	return t.founderPeers[n.Name()]
 }
 
-// member returns the peer's ID and the addresses at which the other nodes and the clients reach it.
-func (p peer) member() kvserver.Peer {
+// toRaftPeer returns the peer's ID and the addresses at which the other nodes and the clients reach it.
+func (p peer) toRaftPeer() kvserver.Peer {
 	at := func(port int) string { return p.host + ":" + strconv.Itoa(port) }
 	return kvserver.Peer{ID: p.name, Raft: at(kvRaftPort), Client: at(kvClientPort)}
 }
@@ -178,7 +178,7 @@ func (t *Server) configJSON(peers []peer, self int, cache netip.Addr) ([]byte, e
 	t.mu.Unlock()
 	all := make([]kvserver.Peer, len(peers))
 	for i, p := range peers {
-		all[i] = p.member()
+		all[i] = p.toRaftPeer()
 	}
 	c["id"] = peers[self].name
 	c["dir"] = kvDataDir
@@ -187,10 +187,10 @@ func (t *Server) configJSON(peers []peer, self int, cache netip.Addr) ([]byte, e
 	c["client"] = peers[self].listenAddrs()
 	c["raft"] = all[self].Raft
 	c["kick"] = self == 0 || t.Shards() > 1
-	if procs, _ := c["procs"].(int64); procs == 0 && peers[self].cpus > 0 {
-		c["procs"] = peers[self].cpus
+	if procs, _ := c["procs"].(int64); procs == 0 && peers[self].dedicatedCPUs > 0 {
+		c["procs"] = peers[self].dedicatedCPUs
 	}
-	if peers[self].joins {
+	if peers[self].joinsRunningCluster {
 		c["join"] = true
 	}
 	c["stages"] = kvStagesFile
@@ -244,9 +244,9 @@ func (t *Server) Shards() int {
 func (t *Server) Command(n *cluster.Node) cluster.Command {
 	peers := slices.Clone(t.peers(n))
 	self := slices.IndexFunc(peers, func(p peer) bool { return p.name == n.Name() })
-	now := peerOf(n) // The node must listen on its current addresses, which may have changed since its first start.
-	peers[self].addr = now.addr
-	peers[self].ip6 = now.ip6
+	current := peerOf(n) // The node must listen on its current addresses, which may have changed since its first start.
+	peers[self].addr = current.addr
+	peers[self].ip6 = current.ip6
 	var config []byte
 	var err error
 	switch c := n.Cache(); c {
@@ -297,7 +297,7 @@ func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 func (t *Server) metrics(ctx context.Context, admin string) (map[string]float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
-	m, err := t.asker(admin, "metrics").Metrics(ctx)
+	m, err := t.adminClient(admin, "metrics").Metrics(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -313,15 +313,15 @@ func (t *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
 
 // An adminClientKey identifies the connection for one kind of request to one admin socket. Each kind has its own
 // connection, so that no request waits for the reply to another kind.
-type askerKey struct{ socket, requestKind string }
+type adminClientKey struct{ socket, requestKind string }
 
-func (t *Server) asker(socket, what string) *kvserver.Asker {
+func (t *Server) adminClient(socket, requestKind string) *kvserver.Asker {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	a, ok := t.askers[askerKey{socket, what}]
+	a, ok := t.adminClients[adminClientKey{socket, requestKind}]
 	if !ok {
 		a = kvserver.NewAsker(socket)
-		t.askers[askerKey{socket, what}] = a
+		t.adminClients[adminClientKey{socket, requestKind}] = a
 	}
 	return a
 }
@@ -383,11 +383,11 @@ func flattenMetrics(m kvserver.Metrics) map[string]float64 {
 		set(run.KVCodecBytes, codec, float64(c.Bytes))
 	}
 	addRaftMetrics(v, "raft", m.Raft)
-	for i, one := range m.Shards {
+	for i, shardMetrics := range m.Shards {
 		shard := fmt.Sprint("shard", i)
-		set(run.KVShardEntries, shard, float64(one.Entries))
-		set(run.KVShardQueued, shard, float64(one.Queued))
-		addRaftMetrics(v, shard+"_raft", one.Raft)
+		set(run.KVShardEntries, shard, float64(shardMetrics.Entries))
+		set(run.KVShardQueued, shard, float64(shardMetrics.Queued))
+		addRaftMetrics(v, shard+"_raft", shardMetrics.Raft)
 	}
 	return v
 }
@@ -421,8 +421,8 @@ func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 		return []cluster.Digest{{Applied: st.Applied, SHA256: st.SHA256}}, nil
 	}
 	var out []cluster.Digest
-	for _, one := range st.Shards {
-		out = append(out, cluster.Digest(one))
+	for _, shardHash := range st.Shards {
+		out = append(out, cluster.Digest(shardHash))
 	}
 	return out, nil
 }

@@ -97,7 +97,7 @@ func TestDownstreamConfigPointsToCacheNode(t *testing.T) {
 	}
 }
 
-func TestNewReportsAllInvalidSettings(t *testing.T) {
+func TestConstructorReportsAllInvalidSettings(t *testing.T) {
 	_, err := New(map[string]string{"log": "wall", "peers": "none", "speed": "high", "heartbeat": "1"})
 	if err == nil {
 		t.Fatal("no error")
@@ -109,8 +109,8 @@ func TestNewReportsAllInvalidSettings(t *testing.T) {
 	}
 }
 
-// startKV runs a single-node kvserver in this process.
-func startKV(t testing.TB) (addr, admin string) {
+// startSingleNodeServer runs a single-node kvserver in this process.
+func startSingleNodeServer(t testing.TB) (addr, admin string) {
 	t.Helper()
 	free := func() string {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -138,8 +138,8 @@ func startKV(t testing.TB) (addr, admin string) {
 }
 
 // This test runs the real client against the real server, and then checks the server's metrics.
-func TestClientAndMetricsAgainstRealServer(t *testing.T) {
-	addr, admin := startKV(t)
+func TestRealServerExecutesOperationsAndReportsMetrics(t *testing.T) {
+	addr, admin := startSingleNodeServer(t)
 	c, err := NewDialer().Dial(t.Context(),
 		workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}, Prefer: "leader"})
 	if err != nil {
@@ -210,7 +210,7 @@ func TestFlattenedMetricsMatchDeclaredMetricNames(t *testing.T) {
 }
 
 func BenchmarkMetrics(b *testing.B) {
-	_, admin := startKV(b)
+	_, admin := startSingleNodeServer(b)
 	target, err := New(nil)
 	if err != nil {
 		b.Fatal(err)

@@ -41,12 +41,12 @@ func (t *Server) Settings() (config, downstream map[string]string, err error) {
 func (t *Server) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
 	t.mu.Lock()
 	before := t.nodeOverrides[n.Name()]
-	now := map[string]any{}
-	maps.Copy(now, before)
+	overrides := map[string]any{}
+	maps.Copy(overrides, before)
 	for name, value := range settings {
-		now[name] = jsonValue(value)
+		overrides[name] = jsonValue(value)
 	}
-	t.nodeOverrides[n.Name()] = now
+	t.nodeOverrides[n.Name()] = overrides
 	t.mu.Unlock()
 	wanted, err := t.nextStartSettings(n)
 	if err != nil { // Restore the previous settings, so that the invalid ones do not break the next start.
@@ -65,7 +65,7 @@ func (t *Server) nextStartSettings(n *cluster.Node) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return withDefences(full)
+	return settingsWithDefences(full)
 }
 
 // InForce implements [cluster.Resettable]. It queries the node for its active settings.
@@ -76,21 +76,21 @@ func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 	if err := adminGet(ctx, n.Admin(), "/settings", &c); err != nil {
 		return nil, err
 	}
-	return withDefences(c)
+	return settingsWithDefences(c)
 }
 
 // settingsWithDefences returns c's settings, including the settings of the defences (such as load shedding) that are
 // turned off.
-func withDefences(c kvserver.Config) (map[string]string, error) {
+func settingsWithDefences(c kvserver.Config) (map[string]string, error) {
 	set, err := fieldsAsSettings(c, managedFields)
-	all := maps.Clone(defencesOff)
+	all := maps.Clone(defenceOffValues)
 	maps.Copy(all, set)
 	return all, err
 }
 
 // fieldsAsSettings returns the JSON fields of v in the form in which a scenario writes them. It leaves out the fields
 // that omit lists.
-func fieldsAsSettings(v any, without []string) (map[string]string, error) {
+func fieldsAsSettings(v any, omit []string) (map[string]string, error) {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func fieldsAsSettings(v any, without []string) (map[string]string, error) {
 	}
 	out := map[string]string{}
 	for name, raw := range fields {
-		if slices.Contains(without, name) {
+		if slices.Contains(omit, name) {
 			continue
 		}
 		var text string

@@ -2,7 +2,7 @@ package kv
 
 import "testing"
 
-func TestSettingsIncludesDefaultsAndOmitsManagedFields(t *testing.T) {
+func TestReportedSettingsIncludeDefaultsAndOmitPerNodeFields(t *testing.T) {
 	kv, err := New(map[string]string{"log": "bolt", "heartbeat": "300ms"})
 	if err != nil {
 		t.Fatal(err)
@@ -28,8 +28,8 @@ func TestSettingsIncludesDefaultsAndOmitsManagedFields(t *testing.T) {
 	}
 }
 
-func TestCheckRejectsDisablingADefenceWhenDefendIsSet(t *testing.T) {
-	for name, off := range defencesOff {
+func TestSettingsCannotEnableAllDefencesAndDisableOne(t *testing.T) {
+	for name, off := range defenceOffValues {
 		if name == "defend" {
 			continue
 		}
