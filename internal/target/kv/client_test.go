@@ -190,17 +190,17 @@ func TestClientExecutesEachKeyValueOperation(t *testing.T) {
 		req  history.Request
 		want history.Reply
 	}{
-		{"a get of nothing", history.Request{Kind: history.Get, Key: "k"}, ok},
+		{"get of an absent key", history.Request{Kind: history.Get, Key: "k"}, ok},
 		{"a put", history.Request{Kind: history.Put, Key: "k", Value: "v1\r\n"}, ok},
-		{"a get finds it", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v1\r\n")}},
-		{"a cas of another value", history.Request{Kind: history.CAS, Key: "k", Expect: "x", Value: "y"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v1\r\n")}},
-		{"a cas of this value", history.Request{Kind: history.CAS, Key: "k", Expect: "v1\r\n", Value: "v2"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v1\r\n"), Swapped: true}},
+		{"get after the put", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v1\r\n")}},
+		{"compare-and-swap with a wrong expected value", history.Request{Kind: history.CAS, Key: "k", Expect: "x", Value: "y"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v1\r\n")}},
+		{"compare-and-swap with the current value", history.Request{Kind: history.CAS, Key: "k", Expect: "v1\r\n", Value: "v2"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v1\r\n"), Swapped: true}},
 		{"an append", history.Request{Kind: history.Append, Key: "k", Value: "+a3"}, ok},
-		{"a get finds both", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v2+a3")}},
+		{"get after the append", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v2+a3")}},
 		{"a delete with a tombstone", history.Request{Kind: history.Delete, Key: "k", Value: "x4"}, ok},
 		{"a get finds the tombstone", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("x4")}},
-		{"a delete without", history.Request{Kind: history.Delete, Key: "k"}, ok},
-		{"a cas of nothing", history.Request{Kind: history.CAS, Key: "k", Expect: "x", Value: "y"}, ok},
+		{"delete without a tombstone", history.Request{Kind: history.Delete, Key: "k"}, ok},
+		{"compare-and-swap of an absent key", history.Request{Kind: history.CAS, Key: "k", Expect: "x", Value: "y"}, ok},
 	} {
 		if diff := cmp.Diff(step.want, doWithTimeout(t, c, 5*time.Second, step.req)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", step.name, diff)
@@ -215,17 +215,17 @@ func TestClientReportsErrorRepliesAsFailedOrUnknown(t *testing.T) {
 		want   history.Outcome
 		asked  string // expected number of sends: "1" or "more"
 	}{
-		{"certainly not done: tried again, then failed", "-UNAVAIL no leader is known\r\n", history.Fail, "more"},
-		{"perhaps done: unknown, and never tried again", "-UNKNOWN no answer from a quorum\r\n", history.Unknown, "1"},
-		{"refused: failed, and never tried again", "-ERR string exceeds maximum allowed size\r\n", history.Fail, "1"},
-		{"a word that we do not know: unknown", "-LOADING the data set\r\n", history.Unknown, "1"},
-		{"an answer to another question: unknown", ":7\r\n", history.Unknown, "1"},
-		{"no protocol at all: unknown", "HTTP/1.1 400 Bad Request\r\n", history.Unknown, "1"},
-		{"a connection that ends: unknown", "", history.Unknown, "1"},
-		{"silence: unknown", "…", history.Unknown, "1"},
-		{"a redirect to itself without end: failed", "self", history.Fail, "more"},
-		{"a redirect to a stranger: failed", "-MOVED 0 192.0.2.1:6379\r\n", history.Fail, "more"},
-		{"a redirect that says nothing: failed", "-MOVED\r\n", history.Fail, "more"},
+		{"UNAVAIL is retried and then fails", "-UNAVAIL no leader is known\r\n", history.Fail, "more"},
+		{"UNKNOWN is not retried and has an unknown outcome", "-UNKNOWN no answer from a quorum\r\n", history.Unknown, "1"},
+		{"ERR fails without a retry", "-ERR string exceeds maximum allowed size\r\n", history.Fail, "1"},
+		{"unrecognized error code has an unknown outcome", "-LOADING the data set\r\n", history.Unknown, "1"},
+		{"reply of the wrong type has an unknown outcome", ":7\r\n", history.Unknown, "1"},
+		{"reply in another protocol has an unknown outcome", "HTTP/1.1 400 Bad Request\r\n", history.Unknown, "1"},
+		{"closed connection has an unknown outcome", "", history.Unknown, "1"},
+		{"missing reply has an unknown outcome", "…", history.Unknown, "1"},
+		{"endless redirect to the same node fails", "self", history.Fail, "more"},
+		{"redirect to an unknown address fails", "-MOVED 0 192.0.2.1:6379\r\n", history.Fail, "more"},
+		{"redirect without an address fails", "-MOVED\r\n", history.Fail, "more"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newFakeKV(t)

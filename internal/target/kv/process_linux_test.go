@@ -243,7 +243,7 @@ func TestLoadGeneratorRejectsInvalidSpec(t *testing.T) {
 		{"no rate", func(s *workload.Spec) { s.Rate = 0 }, "rate: 0 is not positive"},
 		{"no client for the target", func(s *workload.Spec) { s.Target = "etcd" }, `no client for "etcd"`},
 		{"no clients", func(s *workload.Spec) { s.Load.Clients = 0 }, "clients: 0"},
-		{"a spool that cannot be", func(s *workload.Spec) { s.Spool = "/proc/none/x" }, "open spool"},
+		{"spool file cannot be created", func(s *workload.Spec) { s.Spool = "/proc/none/x" }, "open spool"},
 	} {
 		bad := spec
 		bad.Rate, bad.End = 100, time.Second
