@@ -15,9 +15,9 @@ import (
 
 // Limits on the size of a reply.
 const (
-	maxBulkBytes = 64 << 20
-	maxElements  = 1 << 16
-	maxDepth     = 5 // the nesting depth of an XREAD reply
+	maxBulkBytes     = 64 << 20
+	maxArrayElements = 1 << 16
+	maxNestingDepth  = 5 // the nesting depth of an XREAD reply
 )
 
 // A Reply is one RESP value.
@@ -46,7 +46,7 @@ var ErrProtocol = fmt.Errorf("%w: not the Redis protocol", history.ErrUnreadable
 func Read(in *bufio.Reader) (Reply, error) { return read(in, 0) }
 
 func read(in *bufio.Reader, depth int) (Reply, error) {
-	if depth > maxDepth {
+	if depth > maxNestingDepth {
 		return Reply{}, fmt.Errorf("%w: nested too deep", ErrProtocol)
 	}
 	line, err := in.ReadSlice('\n')
@@ -82,7 +82,7 @@ func read(in *bufio.Reader, depth int) (Reply, error) {
 		r.Null = true
 		return r, nil
 	}
-	if n < 0 || n > maxBulkBytes || (r.Kind == '*' && n > maxElements) {
+	if n < 0 || n > maxBulkBytes || (r.Kind == '*' && n > maxArrayElements) {
 		return r, fmt.Errorf("%w: length %d", ErrProtocol, n)
 	}
 	if r.Kind == '*' {

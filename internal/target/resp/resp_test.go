@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestReadReply(t *testing.T) {
+func TestReadParsesValidRepliesAndRejectsMalformedOnes(t *testing.T) {
 	for _, tt := range []struct {
 		name, in string
 		want     Reply
