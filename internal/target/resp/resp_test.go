@@ -16,22 +16,22 @@ func TestReadParsesValidRepliesAndRejectsMalformedOnes(t *testing.T) {
 		want     Reply
 		bad      bool
 	}{
-		{"a word", "+OK\r\n", Reply{Kind: '+', Text: "OK"}, false},
+		{"simple string", "+OK\r\n", Reply{Kind: '+', Text: "OK"}, false},
 		{"an error", "-MOVED 0 a:1\r\n", Reply{Kind: '-', Text: "MOVED 0 a:1"}, false},
-		{"a number", ":-7\r\n", Reply{Kind: ':', N: -7}, false},
-		{"a string with line ends", "$4\r\na\r\nb\r\n", Reply{Kind: '$', Text: "a\r\nb"}, false},
+		{"integer", ":-7\r\n", Reply{Kind: ':', N: -7}, false},
+		{"bulk string that contains CRLF", "$4\r\na\r\nb\r\n", Reply{Kind: '$', Text: "a\r\nb"}, false},
 		{"an empty string", "$0\r\n\r\n", Reply{Kind: '$'}, false},
-		{"nothing", "$-1\r\n", Reply{Kind: '$', Null: true}, false},
-		{"a cas that did not swap", "*2\r\n:0\r\n$-1\r\n", Reply{Kind: '*', List: []Reply{{Kind: ':'}, {Kind: '$', Null: true}}}, false},
-		{"the end", "", Reply{}, true},
-		{"half a line", "+O", Reply{}, true},
+		{"null bulk string", "$-1\r\n", Reply{Kind: '$', Null: true}, false},
+		{"array with an integer and a null", "*2\r\n:0\r\n$-1\r\n", Reply{Kind: '*', List: []Reply{{Kind: ':'}, {Kind: '$', Null: true}}}, false},
+		{"empty input", "", Reply{}, true},
+		{"truncated line", "+O", Reply{}, true},
 		{"a line without carriage return", "+OK\n", Reply{}, true},
-		{"a string cut short", "$4\r\na\r\n", Reply{Kind: '$'}, true},
-		{"a string too long for its length", "$1\r\nab\r\n", Reply{Kind: '$'}, true},
+		{"truncated bulk string", "$4\r\na\r\n", Reply{Kind: '$'}, true},
+		{"bulk string longer than its declared length", "$1\r\nab\r\n", Reply{Kind: '$'}, true},
 		{"a negative length", "$-2\r\n", Reply{Kind: '$'}, true},
-		{"a length beyond all memory", "$9999999999\r\n", Reply{Kind: '$'}, true},
-		{"a type of version 3", "%1\r\n", Reply{Kind: '%'}, true},
-		{"an endless nesting", strings.Repeat("*1\r\n", 100), Reply{Kind: '*'}, true},
+		{"length above the limit", "$9999999999\r\n", Reply{Kind: '$'}, true},
+		{"RESP3 type", "%1\r\n", Reply{Kind: '%'}, true},
+		{"arrays nested too deeply", strings.Repeat("*1\r\n", 100), Reply{Kind: '*'}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := Read(bufio.NewReader(strings.NewReader(tt.in)))
