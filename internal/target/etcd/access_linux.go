@@ -70,7 +70,7 @@ func (t *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 // explainError returns the authentication or TLS error that caused a query to fail, if there is one. Otherwise it
 // returns err, with a gRPC timeout converted by [normalizeTimeout].
 func (t *Server) explainError(ctx context.Context, n *cluster.Node, c *conn, err error) error {
-	if refused := c.refusal(); refused != nil {
+	if refused := c.accessRefusal(); refused != nil {
 		return refused
 	}
 	if t.Path == "" && !t.statusSeen.Load() && c.socket.Load() != nil && !access.Refused(err) {

@@ -89,9 +89,9 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 		m = added.GetMember()
 	}
 	if !n.Running() {
-		t.waitUntilPeersKnow(ctx, n, m.GetID())
+		t.waitUntilPeersListMember(ctx, n, m.GetID())
 		t.mu.Lock()
-		t.joining[n.Name()] = initialCluster(all, n)
+		t.joinClusterFlags[n.Name()] = initialCluster(all, n)
 		t.mu.Unlock()
 	}
 	if err := start(ctx); err != nil || !m.GetIsLearner() {
@@ -183,7 +183,7 @@ func readSnapshot(ctx context.Context, api pb.MaintenanceClient) error {
 }
 
 // maintenanceMetrics maps each maintenance operation to the series in /metrics that shows that the operation ran.
-var markers = map[cluster.Maintenance]struct{ name, series string }{
+var maintenanceMetrics = map[cluster.Maintenance]struct{ name, series string }{
 	cluster.Snapshot:   {"snapshots", "etcd_disk_backend_snapshot_duration_seconds_count"},
 	cluster.Compact:    {"compact_revision", "etcd_debugging_mvcc_compact_revision"},
 	cluster.Defragment: {"defragmentations", "etcd_disk_backend_defrag_duration_seconds_count"},
@@ -195,13 +195,13 @@ func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Mainten
 	if err != nil {
 		return cluster.Marker{}, err
 	}
-	_, rest, _ := bytes.Cut(text, []byte("\n"+markers[op].series+" "))
+	_, rest, _ := bytes.Cut(text, []byte("\n"+maintenanceMetrics[op].series+" "))
 	number, _, _ := bytes.Cut(rest, []byte("\n"))
 	v, err := strconv.ParseFloat(string(number), 64)
 	if err != nil {
-		return cluster.Marker{}, fmt.Errorf("/metrics lacks %s", markers[op].series)
+		return cluster.Marker{}, fmt.Errorf("/metrics lacks %s", maintenanceMetrics[op].series)
 	}
-	return cluster.Marker{Name: markers[op].name, Value: uint64(max(v, 0))}, nil
+	return cluster.Marker{Name: maintenanceMetrics[op].name, Value: uint64(max(v, 0))}, nil
 }
 
 // InForce implements [cluster.Resettable]. It returns the node's active settings. The version comes from etcd, and the

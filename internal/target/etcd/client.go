@@ -31,9 +31,9 @@ func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
 		stale := to.Options[optionReads] == serializable
 		c := &caller{connect: to.Connect, access: to.Access, staleReads: stale, conns: map[string]*conn{}}
-		c.locks.electionTimeout = kind.Duration(to.Options, optionElection)
+		c.locker.electionTimeout = kind.Duration(to.Options, optionElection)
 		if to.Workload == "watch" {
-			c.options = watchWindows
+			c.options = watchDialOptions
 		}
 		return c, nil
 	}}
@@ -41,14 +41,14 @@ func NewDialer() *client.Dialer {
 
 // A caller sends operations to etcd's nodes.
 type caller struct {
-	connect    access.DialFunc
-	access     *access.Access
-	staleReads bool // reads are serializable: any node serves them from its local state
-	conns      map[string]*conn
-	term       uint64 // the highest Raft term seen in a response
-	options    []grpc.DialOption
-	watch      *watchStream // nil if no watch is open
-	locks      locker
+	connect     access.DialFunc
+	access      *access.Access
+	staleReads  bool // reads are serializable: any node serves them from its local state
+	conns       map[string]*conn
+	maxRaftTerm uint64 // the highest Raft term seen in a response
+	options     []grpc.DialOption
+	watch       *watchStream // nil if no watch is open
+	locker      locker
 }
 
 // Close implements [client.Caller].
@@ -88,7 +88,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 		return nil
 	}
 	conn := c.conns[addr]
-	if conn == nil || !conn.handshaking() {
+	if conn == nil || !conn.isHandshaking() {
 		c.drop(addr)
 		var err error
 		if conn, err = newConn(addr, c.access, c.connect, time.Second, c.options...); err != nil {
@@ -100,7 +100,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDialTimeout))
 	defer cancel()
 	err := conn.waitReady(ctx)
-	if err != nil && !conn.handshaking() {
+	if err != nil && !conn.isHandshaking() {
 		c.drop(addr)
 	}
 	return err
@@ -147,7 +147,7 @@ func (*caller) Supports(kind history.Kind) bool {
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	if req.Kind == catalog.Poll {
-		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: c.poll(ctx, catalog.QueryOf(req)).Data()}}
+		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: c.pollWatch(ctx, catalog.QueryOf(req)).Data()}}
 	}
 	ctx, cancel := context.WithDeadline(metadata.NewOutgoingContext(ctx, requireLeader), deadline)
 	defer cancel()
@@ -163,8 +163,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		if !catalog.IsLease(req.Kind) && reply.Data == "" {
 			reply.Data = answer.Data()
 		}
-		elected := c.term != 0 && h.GetRaftTerm() > c.term
-		c.term = max(c.term, h.GetRaftTerm())
+		elected := c.maxRaftTerm != 0 && h.GetRaftTerm() > c.maxRaftTerm
+		c.maxRaftTerm = max(c.maxRaftTerm, h.GetRaftTerm())
 		return client.Attempt{Reply: reply, Elected: elected}
 	}
 	a := client.Attempt{Err: err}
@@ -186,7 +186,7 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 	reply.Outcome = history.OK
 	kv := c.conns[addr]
 	if catalog.IsLease(req.Kind) {
-		reply.Data, err = c.locks.do(ctx, kv, req)
+		reply.Data, err = c.locker.do(ctx, kv, req)
 		return reply, nil, err
 	}
 	switch {
@@ -207,7 +207,7 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 		a.Absent = r.GetDeleted() == 0
 		return reply, r.GetHeader(), err
 	case req.Kind == history.CAS:
-		r, err := kv.Txn(ctx, putIf(valueIs(req.Key, req.Expect), req.Key, req.Value))
+		r, err := kv.Txn(ctx, newConditionalPut(compareValue(req.Key, req.Expect), req.Key, req.Value))
 		if err != nil {
 			return reply, nil, err
 		}
@@ -253,7 +253,7 @@ func appendValue(ctx context.Context, kv pb.KVClient, key, text string) (*pb.Res
 			newValue = string(kvs[0].GetValue()) + text
 		}
 		var t *pb.TxnResponse
-		t, err = kv.Txn(ctx, putIf(revisionIs(key, revision), key, newValue))
+		t, err = kv.Txn(ctx, newConditionalPut(compareRevision(key, revision), key, newValue))
 		if t.GetSucceeded() {
 			return t.GetHeader(), nil
 		}

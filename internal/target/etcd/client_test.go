@@ -28,8 +28,8 @@ var etcdBinary = needs.Need{Name: "etcd", External: true, Probe: func() error {
 	return needs.AtLeast(path, version, "3.5")
 }}
 
-// A member is an etcd process that the test starts on the loopback interface.
-type member struct {
+// A etcdProcess is an etcd process that the test starts on the loopback interface.
+type etcdProcess struct {
 	workload.Endpoint
 	peer string
 	cmd  *exec.Cmd
@@ -48,7 +48,7 @@ func freeAddr(t *testing.T) string {
 }
 
 // startMembers starts a cluster and waits until it serves.
-func startMembers(t *testing.T, count int) []*member {
+func startMembers(t *testing.T, count int) []*etcdProcess {
 	t.Helper()
 	needs.Host(t, etcdBinary)
 	path, version, err := Recipe.Find("")
@@ -56,10 +56,10 @@ func startMembers(t *testing.T, count int) []*member {
 		t.Fatal(err)
 	}
 	t.Log("etcd", version)
-	all := make([]*member, count)
+	all := make([]*etcdProcess, count)
 	var cluster []string
 	for i := range all {
-		all[i] = &member{Endpoint: workload.Endpoint{Node: fmt.Sprint("n", i+1), Addr: freeAddr(t)}, peer: "http://" + freeAddr(t)}
+		all[i] = &etcdProcess{Endpoint: workload.Endpoint{Node: fmt.Sprint("n", i+1), Addr: freeAddr(t)}, peer: "http://" + freeAddr(t)}
 		cluster = append(cluster, all[i].Node+"="+all[i].peer)
 	}
 	for _, m := range all {
@@ -91,7 +91,7 @@ func startMembers(t *testing.T, count int) []*member {
 	return all
 }
 
-func newClient(t *testing.T, prefer string, options map[string]string, members ...*member) workload.Client {
+func newClient(t *testing.T, prefer string, options map[string]string, members ...*etcdProcess) workload.Client {
 	t.Helper()
 	to := workload.Cluster{Prefer: prefer, Options: options}
 	for _, m := range members {
@@ -112,7 +112,7 @@ func doWithTimeout(t *testing.T, c workload.Client, timeout time.Duration, req h
 	return c.Do(ctx, req)
 }
 
-func TestExternalKeyValueOperations(t *testing.T) {
+func TestExternalKeyValueOperationsReturnExpectedResults(t *testing.T) {
 	members := startMembers(t, 1)
 	text := func(s string) *string { return &s }
 	const get, put, cas, add, del = history.Get, history.Put, history.CAS, history.Append, history.Delete
@@ -156,12 +156,12 @@ func TestExternalKeyValueOperations(t *testing.T) {
 // Each of the concurrent appends must appear exactly once in the final value.
 func TestExternalConcurrentAppendsEachApplyOnce(t *testing.T) {
 	members := startMembers(t, 1)
-	const clients, each = 4, 10
+	const clients, opsPerClient = 4, 10
 	var wg sync.WaitGroup
 	for i := range clients {
 		c := newClient(t, "any", nil, members...)
 		wg.Go(func() {
-			for j := range each {
+			for j := range opsPerClient {
 				if r := doWithTimeout(t, c, 10*time.Second,
 					history.Request{Kind: history.Append, Key: "k", Value: fmt.Sprintf("+%d.%d", i, j)}); r.Outcome != history.OK {
 					t.Errorf("client %d: %v", i, r.Err)
@@ -176,7 +176,7 @@ func TestExternalConcurrentAppendsEachApplyOnce(t *testing.T) {
 		t.Fatal(r.Err)
 	}
 	for i := range clients {
-		for j := range each {
+		for j := range opsPerClient {
 			if n := strings.Count(*r.Found+"+", fmt.Sprintf("+%d.%d+", i, j)); n != 1 {
 				t.Errorf("%d.%d is there %d times", i, j, n)
 			}
@@ -185,7 +185,7 @@ func TestExternalConcurrentAppendsEachApplyOnce(t *testing.T) {
 }
 
 func TestPutFailsDefinitelyWhenConnectionIsRefused(t *testing.T) {
-	c := newClient(t, "leader", nil, &member{Endpoint: workload.Endpoint{Node: "n1", Addr: freeAddr(t)}})
+	c := newClient(t, "leader", nil, &etcdProcess{Endpoint: workload.Endpoint{Node: "n1", Addr: freeAddr(t)}})
 	r := doWithTimeout(t, c, time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"})
 	if r.Outcome != history.Fail || r.Err == nil || !strings.Contains(r.Err.Error(), "refused") {
 		t.Errorf("a put to nobody: %s, %v; want that it certainly failed", r.Outcome, r.Err)
@@ -200,7 +200,7 @@ func TestExternalPutToPausedServerHasUnknownOutcome(t *testing.T) {
 		history.Request{Kind: history.Put, Key: "k", Value: "v"}); r.Outcome != history.OK {
 		t.Fatal(r.Err)
 	}
-	needs.Supported(t, pause(members[0].cmd.Process))
+	needs.Supported(t, pauseProcess(members[0].cmd.Process))
 	r := doWithTimeout(t, c, time.Second, history.Request{Kind: history.Put, Key: "k", Value: "w"})
 	if r.Outcome != history.Unknown {
 		t.Errorf("a put to a process that stands: %s, %v; want unknown", r.Outcome, r.Err)

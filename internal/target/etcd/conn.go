@@ -31,7 +31,7 @@ type conn struct {
 
 // flowWindowBytes is a fixed flow-control window, as large as gRPC would let a dynamic window grow. With a dynamic
 // window, gRPC would send a ping after each response to estimate the size.
-const flowWindow = 16 << 20
+const flowWindowBytes = 16 << 20
 
 // newConn creates a gRPC client for addr without connecting yet. gRPC reconnects with backoff when the connection
 // breaks, but never resends a request that a node may have received. connectTimeout bounds each attempt to connect:
@@ -59,7 +59,7 @@ func newConn(
 		// A reply may exceed the default limit of 4 MiB.
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithDisableRetry(), grpc.WithDisableServiceConfig(), grpc.WithIdleTimeout(0),
-		grpc.WithStaticStreamWindowSize(flowWindow), grpc.WithStaticConnWindowSize(flowWindow),
+		grpc.WithStaticStreamWindowSize(flowWindowBytes), grpc.WithStaticConnWindowSize(flowWindowBytes),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{
 				BaseDelay: 20 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2,
@@ -76,7 +76,7 @@ func newConn(
 }
 
 // accessRefusal returns the [access.RefusedError] of the latest attempt to connect, or nil.
-func (c *conn) refusal() error {
+func (c *conn) accessRefusal() error {
 	if err := c.dialErr.Load(); err != nil && access.Refused(*err) {
 		return *err
 	}
@@ -86,8 +86,8 @@ func (c *conn) refusal() error {
 	return nil
 }
 
-// handshaking reports whether the node has accepted the TCP connection but has not completed the gRPC handshake.
-func (c *conn) handshaking() bool {
+// isHandshaking reports whether the node has accepted the TCP connection but has not completed the gRPC handshake.
+func (c *conn) isHandshaking() bool {
 	return c.socket.Load() != nil && c.GetState() == connectivity.Connecting
 }
 
@@ -102,7 +102,7 @@ func (c *conn) waitReady(ctx context.Context) error {
 			if err := c.dialErr.Load(); err != nil {
 				return *err
 			}
-			return cmp.Or(c.refusal(), errors.New("the node does not speak gRPC yet"))
+			return cmp.Or(c.accessRefusal(), errors.New("the node does not speak gRPC yet"))
 		case connectivity.Idle, connectivity.Connecting:
 			if !c.WaitForStateChange(ctx, s) {
 				return fmt.Errorf("connect: %w", context.Cause(ctx))

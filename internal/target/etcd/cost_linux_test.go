@@ -38,7 +38,7 @@ type benchCluster struct {
 }
 
 // An operationMix is a set of operation kinds that a benchmark sends in equal shares.
-type load struct {
+type operationMix struct {
 	name  string
 	kinds []history.Kind
 }
@@ -55,7 +55,7 @@ func BenchmarkCost(b *testing.B) {
 		startSandboxed(b, ctx, "traps", cluster.Config{Disk: cluster.DiskPlain, Trap: []faultfs.Op{faultfs.Fsync}}),
 		startSandboxed(b, ctx, "native", cluster.Config{Disk: cluster.DiskPlain}),
 	}
-	loads := []load{{"put", []history.Kind{history.Put}}, {"mixed", []history.Kind{history.Put, history.Get}}}
+	loads := []operationMix{{"put", []history.Kind{history.Put}}, {"mixed", []history.Kind{history.Put, history.Get}}}
 	// Both maps are keyed by the names of the cluster and the load, and hold one value per round.
 	rates, costs := map[string][]float64{}, map[string][]float64{}
 	for round := 0; b.Loop(); round++ {

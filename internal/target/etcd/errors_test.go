@@ -13,37 +13,37 @@ import (
 	"brownout/internal/target/client"
 )
 
-func TestClassifyError(t *testing.T) {
+func TestErrorsAreClassifiedByWhetherTheRequestMayHaveApplied(t *testing.T) {
 	type classification struct {
 		result client.Result
 		broken bool
 	}
-	never, refused, maybe := classification{result: client.Never}, classification{result: client.Refused}, classification{result: client.Maybe}
-	silent, broke := classification{client.Maybe, true}, classification{client.Never, true}
+	notApplied, refused, unknown := classification{result: client.Never}, classification{result: client.Refused}, classification{result: client.Maybe}
+	unknownNoReply, notAppliedNoReply := classification{client.Maybe, true}, classification{client.Never, true}
 	for _, tt := range []struct {
 		name        string
 		err         error
 		write, read classification
 	}{
-		{"no leader", rpctypes.ErrGRPCNoLeader, never, never},
-		{"much to apply", rpctypes.ErrGRPCRequestTooManyRequests, never, never},
-		{"the same without its code", status.Error(codes.Unknown, "etcdserver: too many requests"), never, never},
-		{"Raft took no proposal", status.Error(codes.Unknown, "raft proposal dropped"), never, never},
+		{"no leader", rpctypes.ErrGRPCNoLeader, notApplied, notApplied},
+		{"much to apply", rpctypes.ErrGRPCRequestTooManyRequests, notApplied, notApplied},
+		{"the same without its code", status.Error(codes.Unknown, "etcdserver: too many requests"), notApplied, notApplied},
+		{"Raft took no proposal", status.Error(codes.Unknown, "raft proposal dropped"), notApplied, notApplied},
 		{"too large", rpctypes.ErrGRPCRequestTooLarge, refused, refused},
 		{"too large for gRPC", status.Error(codes.ResourceExhausted, "grpc: received message larger than max (9 vs. 8)"), refused, refused},
 
-		{"proposed, no answer of Raft's", rpctypes.ErrGRPCTimeout, maybe, never},
-		{"proposed before an election", rpctypes.ErrGRPCTimeoutDueToLeaderFail, maybe, never},
-		{"proposed while connections were lost", rpctypes.ErrGRPCTimeoutDueToConnectionLost, maybe, never},
-		{"the leader changed", rpctypes.ErrGRPCLeaderChanged, maybe, never},
-		{"the server stops", rpctypes.ErrGRPCStopped, maybe, never},
-		{"over its quota, perhaps by this write", rpctypes.ErrGRPCNoSpace, maybe, never},
-		{"nobody knows this one", status.Error(codes.Unknown, "etcdserver: of next year"), maybe, never},
-		{"not one of gRPC's", errors.New("strange"), maybe, never},
+		{"proposed, no answer of Raft's", rpctypes.ErrGRPCTimeout, unknown, notApplied},
+		{"proposed before an election", rpctypes.ErrGRPCTimeoutDueToLeaderFail, unknown, notApplied},
+		{"proposed while connections were lost", rpctypes.ErrGRPCTimeoutDueToConnectionLost, unknown, notApplied},
+		{"the leader changed", rpctypes.ErrGRPCLeaderChanged, unknown, notApplied},
+		{"the server stops", rpctypes.ErrGRPCStopped, unknown, notApplied},
+		{"over its quota, perhaps by this write", rpctypes.ErrGRPCNoSpace, unknown, notApplied},
+		{"nobody knows this one", status.Error(codes.Unknown, "etcdserver: of next year"), unknown, notApplied},
+		{"not one of gRPC's", errors.New("strange"), unknown, notApplied},
 
-		{"no answer in time", status.FromContextError(context.DeadlineExceeded).Err(), silent, silent},
-		{"given up", status.FromContextError(context.Canceled).Err(), silent, silent},
-		{"the connection broke", status.Error(codes.Unavailable, "error reading from server: EOF"), silent, broke},
+		{"no answer in time", status.FromContextError(context.DeadlineExceeded).Err(), unknownNoReply, unknownNoReply},
+		{"given up", status.FromContextError(context.Canceled).Err(), unknownNoReply, unknownNoReply},
+		{"the connection broke", status.Error(codes.Unavailable, "error reading from server: EOF"), unknownNoReply, notAppliedNoReply},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for read, want := range map[bool]classification{false: tt.write, true: tt.read} {
@@ -55,7 +55,7 @@ func TestClassifyError(t *testing.T) {
 	}
 }
 
-func TestEveryRefusalHasTextOriginAndDefiniteResult(t *testing.T) {
+func TestEveryKnownRejectionErrorIsDocumentedAndMeansNotApplied(t *testing.T) {
 	for _, r := range refusals {
 		if r.text == "" || r.origin == "" || (r.result != client.Never && r.result != client.Refused) {
 			t.Errorf("%+v", r)
@@ -63,7 +63,7 @@ func TestEveryRefusalHasTextOriginAndDefiniteResult(t *testing.T) {
 	}
 }
 
-func TestCheckSettings(t *testing.T) {
+func TestSettingsValidationRejectsBadTimeoutsAndReservedFlags(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		config map[string]string

@@ -15,7 +15,7 @@ import (
 var Kind = kind.Kind{
 	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status",
 	Doc:      "etcd 3.5 to 3.7, installed or built with brownout target build etcd",
-	Settings: settings, Check: checkSettings, Guarantees: guarantees, Failover: failover,
+	Settings: settings, Check: checkSettings, Guarantees: guarantees, Failover: failoverTime,
 	Actions: []string{
 		plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment,
 	},
@@ -79,7 +79,7 @@ var reservedFlags = map[string]string{
 
 // checkSettings returns the errors in the heartbeat and election settings, and in the extra flags.
 func checkSettings(config map[string]string) (out []kind.Mistake) {
-	bad := func(setting, format string, a ...any) {
+	addError := func(setting, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...)})
 	}
 	all := withDefaults(config)
@@ -90,27 +90,27 @@ func checkSettings(config map[string]string) (out []kind.Mistake) {
 		if config[at] == "" {
 			at = "heartbeat"
 		}
-		bad(at, "election %s is less than 5 times heartbeat %s, which etcd refuses", quantity.Duration(election),
+		addError(at, "election %s is less than 5 times heartbeat %s, which etcd refuses", quantity.Duration(election),
 			quantity.Duration(heartbeat))
 	}
 	for _, name := range []string{"heartbeat", "election"} {
 		if d := kind.Duration(all, name); d%time.Millisecond != 0 {
-			bad(name, "%s %s is not in whole milliseconds", name, quantity.Duration(d))
+			addError(name, "%s %s is not in whole milliseconds", name, quantity.Duration(d))
 		}
 	}
 	for i, word := range strings.Fields(config["flags"]) {
 		flag, dashed := strings.CutPrefix(word, "--")
 		if !dashed && i == 0 {
-			bad("flags", "%q is not a flag: want --NAME=VALUE", word)
+			addError("flags", "%q is not a flag: want --NAME=VALUE", word)
 		}
 		name, _, _ := strings.Cut(flag, "=")
 		instead, reserved := reservedFlags[name]
 		switch {
 		case !dashed || !reserved:
 		case instead == "":
-			bad("flags", "--%s is set by brownout", name)
+			addError("flags", "--%s is set by brownout", name)
 		default:
-			bad("flags", "--%s: use the setting %s instead", name, instead)
+			addError("flags", "--%s: use the setting %s instead", name, instead)
 		}
 	}
 	return out

@@ -38,13 +38,13 @@ func (l *locker) do(ctx context.Context, to *conn, req history.Request) (history
 		}
 		return "", err
 	default:
-		reply, err = inspect(ctx, to, req.Key)
+		reply, err = readLockHolder(ctx, to, req.Key)
 	}
 	return catalog.Encode(reply), err
 }
 
 // readLockHolder returns the holder of a lock. The read is linearizable regardless of the "reads" setting.
-func inspect(ctx context.Context, to *conn, key string) (catalog.Inspection, error) {
+func readLockHolder(ctx context.Context, to *conn, key string) (catalog.Inspection, error) {
 	r, err := to.Range(ctx, &pb.RangeRequest{Key: []byte(key)})
 	return catalog.Inspection{Holder: firstValue(r.GetKvs())}, err
 }
@@ -54,7 +54,7 @@ func inspect(ctx context.Context, to *conn, key string) (catalog.Inspection, err
 func (l *locker) acquire(
 	ctx context.Context, to *conn, key string, want catalog.LeaseRequest,
 ) (none catalog.Acquisition, _ error) {
-	if now, err := inspect(ctx, to, key); err != nil || now.Holder != nil {
+	if current, err := readLockHolder(ctx, to, key); err != nil || current.Holder != nil {
 		return none, err
 	}
 	if err := l.estimateElectionTimeout(ctx, to); err != nil {
@@ -64,7 +64,7 @@ func (l *locker) acquire(
 	if err != nil {
 		return none, err
 	}
-	create := putIf(revisionIs(key, 0), key, want.Holder)
+	create := newConditionalPut(compareRevision(key, 0), key, want.Holder)
 	create.Success[0].GetRequestPut().Lease = lease.GetID()
 	r, err := to.Txn(ctx, create)
 	if !r.GetSucceeded() {
@@ -102,8 +102,8 @@ func (l *locker) renew(ctx context.Context, to *conn, key, holder string) (catal
 	if err != nil || r.GetTTL() > 0 {
 		return catalog.Renewal{Held: true}, err
 	}
-	now, err := inspect(ctx, to, key)
-	if err == nil && now.Holder != nil && *now.Holder == holder {
+	current, err := readLockHolder(ctx, to, key)
+	if err == nil && current.Holder != nil && *current.Holder == holder {
 		err = errors.New("the keep-alive found no lease, but its key exists")
 	}
 	return catalog.Renewal{}, err

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/target/targettest"
 )
 
-func TestExternalLeases(t *testing.T) {
+func TestExternalLeaseCanBeAcquiredRenewedAndReleased(t *testing.T) {
 	t.Parallel()
 	members := startMembers(t, 1)
 	targettest.Leases(t, newClient(t, "leader", nil, members...), newClient(t, "leader", nil, members...))

@@ -16,7 +16,7 @@ import (
 
 // A txnList is the state of one key in the txn workload. Its value is a sequence of decimal numbers, each preceded by a
 // space.
-type list struct {
+type txnList struct {
 	key, text string
 	revision  int64 // the revision of the key's last write; 0 if the key is absent
 	changed   bool
@@ -39,12 +39,12 @@ func (c *caller) transact(ctx context.Context, kv pb.KVClient, req history.Reque
 			l.text += " " + strconv.FormatInt(s.Value, 10)
 			l.changed = true
 		} else {
-			done.Reads = append(done.Reads, l.values())
+			done.Reads = append(done.Reads, l.parseValues())
 		}
 	}
 	var commit pb.TxnRequest
 	for _, l := range lists {
-		commit.Compare = append(commit.Compare, revisionIs(l.key, l.revision))
+		commit.Compare = append(commit.Compare, compareRevision(l.key, l.revision))
 		if l.changed {
 			put := &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(l.key), Value: []byte(l.text)}}
 			commit.Success = append(commit.Success, &pb.RequestOp{Request: put})
@@ -61,12 +61,12 @@ func (c *caller) transact(ctx context.Context, kv pb.KVClient, req history.Reque
 }
 
 func (c *caller) readLists(ctx context.Context, kv pb.KVClient, steps []payload.Step) (
-	lists []list, _ *pb.ResponseHeader, _ error,
+	lists []txnList, _ *pb.ResponseHeader, _ error,
 ) {
 	var reads pb.TxnRequest
 	for _, s := range steps {
 		if indexOfList(lists, s.Key) < 0 {
-			lists = append(lists, list{key: s.Key})
+			lists = append(lists, txnList{key: s.Key})
 			read := &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(s.Key), Serializable: c.staleReads}}
 			reads.Success = append(reads.Success, &pb.RequestOp{Request: read})
 		}
@@ -82,13 +82,13 @@ func (c *caller) readLists(ctx context.Context, kv pb.KVClient, steps []payload.
 	return lists, r.GetHeader(), err
 }
 
-func indexOfList(lists []list, key string) int {
-	return slices.IndexFunc(lists, func(l list) bool { return l.key == key })
+func indexOfList(lists []txnList, key string) int {
+	return slices.IndexFunc(lists, func(l txnList) bool { return l.key == key })
 }
 
-// values parses the list's numbers. A malformed number becomes -1, which the checker reports because no client appends
+// parseValues parses the list's numbers. A malformed number becomes -1, which the checker reports because no client appends
 // that value.
-func (l *list) values() (values []int64) {
+func (l *txnList) parseValues() (values []int64) {
 	for word := range strings.FieldsSeq(l.text) {
 		n, err := strconv.ParseInt(word, 10, 64)
 		if err != nil {

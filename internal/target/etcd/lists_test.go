@@ -16,14 +16,14 @@ import (
 func TestExternalTransactionsPreventWriteSkew(t *testing.T) {
 	t.Parallel()
 	members := startMembers(t, 1)
-	const clients, each = 4, 10
+	const clients, txnsPerClient = 4, 10
 	keys := []string{"x", "y"}
-	ops := make([]history.Op, clients*each)
+	ops := make([]history.Op, clients*txnsPerClient)
 	var wg sync.WaitGroup
 	for i := range clients {
 		c := newClient(t, "any", nil, members...)
 		wg.Go(func() {
-			for id := int64(i); id < clients*each; id += clients {
+			for id := int64(i); id < clients*txnsPerClient; id += clients {
 				data := payload.Encode(payload.Transaction{Steps: []payload.Step{
 					{Op: payload.StepRead, Key: keys[1-i%2]},
 					{Op: payload.StepAppend, Key: keys[i%2], Value: id},

@@ -23,8 +23,8 @@ import (
 // etcd a bcrypt hash and a Raft entry.
 type login struct {
 	loginKey
-	renewing chan struct{}          // a semaphore, held by the goroutine that is fetching a token
-	token    atomic.Pointer[string] // nil before the first login; "" while etcd has auth disabled
+	renewSemaphore chan struct{}          // a semaphore, held by the goroutine that is fetching a token
+	token          atomic.Pointer[string] // nil before the first login; "" while etcd has auth disabled
 }
 
 type loginKey struct {
@@ -32,16 +32,16 @@ type loginKey struct {
 	addr   string
 }
 
-var logins sync.Map // logins maps each loginKey to its shared *login.
+var sharedLogins sync.Map // logins maps each loginKey to its shared *login.
 
 func loginFor(a *access.Access, addr string) *login {
 	key := loginKey{a, addr}
-	l := &login{loginKey: key, renewing: make(chan struct{}, 1)}
+	l := &login{loginKey: key, renewSemaphore: make(chan struct{}, 1)}
 	if given := a.Login(); given.Password == "" {
 		l.token.Store(&given.Token)
 		return l
 	}
-	shared, _ := logins.LoadOrStore(key, l)
+	shared, _ := sharedLogins.LoadOrStore(key, l)
 	return shared.(*login)
 }
 
@@ -59,8 +59,8 @@ func isEtcdError(err error, known ...error) bool {
 	})
 }
 
-// needsToken reports whether etcd rejected a request, without applying it, because its token is missing or invalid.
-func needsToken(err error) bool {
+// isTokenRejected reports whether etcd rejected a request, without applying it, because its token is missing or invalid.
+func isTokenRejected(err error) bool {
 	return isEtcdError(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCInvalidAuthToken,
 		rpctypes.ErrGRPCAuthOldRevision)
 }
@@ -72,14 +72,14 @@ func isPermissionDenied(err error) bool {
 		(err != nil && strings.HasSuffix(err.Error(), "auth: user not found"))
 }
 
-// renew logs in to replace the stale token, unless another goroutine has already replaced it.
-func (l *login) renew(ctx context.Context, cc *grpc.ClientConn, stale *string) error {
+// renewToken logs in to replace the stale token, unless another goroutine has already replaced it.
+func (l *login) renewToken(ctx context.Context, cc *grpc.ClientConn, stale *string) error {
 	if l.token.Load() != stale {
 		return nil
 	}
 	select {
-	case l.renewing <- struct{}{}:
-		defer func() { <-l.renewing }()
+	case l.renewSemaphore <- struct{}{}:
+		defer func() { <-l.renewSemaphore }()
 	case <-ctx.Done():
 		return loginError{status.FromContextError(ctx.Err()).Err()}
 	}
@@ -123,19 +123,19 @@ func (l *login) interceptUnary(
 	token := l.token.Load()
 	err := invoke(withToken(ctx, token), method, req, reply, cc, options...)
 	anonymous := token == nil || *token == ""
-	if l.access.Login().Password != "" && (needsToken(err) || (anonymous && isPermissionDenied(err))) {
-		if err := l.renew(ctx, cc, token); err != nil {
+	if l.access.Login().Password != "" && (isTokenRejected(err) || (anonymous && isPermissionDenied(err))) {
+		if err := l.renewToken(ctx, cc, token); err != nil {
 			return err
 		}
 		token = l.token.Load()
 		err = invoke(withToken(ctx, token), method, req, reply, cc, options...)
 		// The node has restarted again, or authentication has just been enabled.
-		if needsToken(err) || (*token == "" && isPermissionDenied(err)) {
+		if isTokenRejected(err) || (*token == "" && isPermissionDenied(err)) {
 			return loginError{err}
 		}
 	}
 	switch {
-	case needsToken(err):
+	case isTokenRejected(err):
 		return l.access.LoginRefused(l.addr, status.Convert(err).Message())
 	case isPermissionDenied(err):
 		return access.Forbidden(l.addr, path.Base(method)+": "+status.Convert(err).Message())

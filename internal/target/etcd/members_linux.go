@@ -15,15 +15,15 @@ import (
 )
 
 // memberReplaceTimeout limits the time for removing a member that lost its data and adding it again.
-const replaceTimeout = 3 * time.Second
+const memberReplaceTimeout = 3 * time.Second
 
-// lostData reports whether n was started before and its data directory is gone. It also records that n has been
+// recordStartAndDetectDataLoss reports whether n was started before and its data directory is gone. It also records that n has been
 // started.
-func (t *Server) lostData(n *cluster.Node) bool {
+func (t *Server) recordStartAndDetectDataLoss(n *cluster.Node) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	before := t.started[n.Name()]
-	t.started[n.Name()] = true
+	before := t.everStarted[n.Name()]
+	t.everStarted[n.Name()] = true
 	if !before {
 		return false
 	}
@@ -35,7 +35,7 @@ func (t *Server) lostData(n *cluster.Node) bool {
 // would. etcd refuses to restart the old member without its data, because that could violate Raft's guarantees. The
 // result is the new value for --initial-cluster.
 func (t *Server) replaceMember(n *cluster.Node) (members string, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), replaceTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), memberReplaceTimeout)
 	defer cancel()
 	err = errors.New("the cluster has no other member")
 	for _, p := range n.Peers() {
@@ -72,13 +72,13 @@ func (t *Server) replaceMemberVia(ctx context.Context, via, n *cluster.Node) (st
 	if err != nil {
 		return "", err
 	}
-	t.waitUntilPeersKnow(ctx, n, added.GetMember().GetID())
+	t.waitUntilPeersListMember(ctx, n, added.GetMember().GetID())
 	return initialCluster(added.GetMembers(), n), nil
 }
 
 // waitUntilPeersListMember waits until every peer that responds lists the new member id. At startup, n gets its
 // identity from one of the peers, and a peer that is behind would give n the old member's identity.
-func (t *Server) waitUntilPeersKnow(ctx context.Context, n *cluster.Node, id uint64) {
+func (t *Server) waitUntilPeersListMember(ctx context.Context, n *cluster.Node, id uint64) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for _, p := range n.Peers() {

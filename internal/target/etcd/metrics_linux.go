@@ -18,13 +18,13 @@ import (
 )
 
 // A metricMapping describes how one of etcd's metrics is stored in brownout's samples.
-type series struct {
+type metricMapping struct {
 	name  string
 	scale float64 // the factor that converts etcd's unit to brownout's
 }
 
 // scrapedSeries lists the metrics that are read from /metrics, keyed by etcd's name. None of them has labels.
-var scrapedSeries = map[string]series{
+var scrapedSeries = map[string]metricMapping{
 	"etcd_disk_wal_fsync_duration_seconds_count":      {run.LogFsyncs, 1},
 	"etcd_disk_wal_fsync_duration_seconds_sum":        {run.LogFsyncTime, 1e9},
 	"etcd_disk_backend_commit_duration_seconds_count": {run.EtcdCommits, 1},
@@ -54,7 +54,7 @@ const scrapeInterval = time.Second
 const scrapeSlack = 50 * time.Millisecond
 
 // fsyncBucketsMetric is the name of etcd's histogram of the WAL's fsync latency.
-const fsyncBuckets = "etcd_disk_wal_fsync_duration_seconds_bucket"
+const fsyncBucketsMetric = "etcd_disk_wal_fsync_duration_seconds_bucket"
 
 // A scraper fetches /metrics from nodes. Its zero value is ready for use.
 type scraper struct {
@@ -109,7 +109,7 @@ func (s *scraper) nodeFor(n *cluster.Node) *scrapedNode {
 func parseMetrics(text []byte, v map[string]float64) error {
 	values, err := scrape.Parse(text, func(name []byte) bool {
 		_, ok := scrapedSeries[string(name)]
-		return ok || string(name) == fsyncBuckets
+		return ok || string(name) == fsyncBucketsMetric
 	})
 	upTo := map[int64]float64{}
 	for name, x := range values {
@@ -140,7 +140,7 @@ func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 	set(run.KVRaftTerm, float64(st.GetRaftTerm()))
 	set(run.KVRaftCommitIndex, float64(st.GetRaftIndex()))
 	set(run.KVRaftAppliedIndex, float64(st.GetRaftAppliedIndex()))
-	set(run.KVRaftRole, map[string]float64{"follower": 0, "candidate": 1, "leader": 2}[role(st)])
+	set(run.KVRaftRole, map[string]float64{"follower": 0, "candidate": 1, "leader": 2}[raftRoleOf(st)])
 	return v, t.metrics.scrapeIfDue(ctx, n, v)
 }
 

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestParseMetrics(t *testing.T) {
+func TestParseMetricsConvertsFsyncHistogram(t *testing.T) {
 	const text = `# TYPE etcd_disk_wal_fsync_duration_seconds histogram
 etcd_disk_wal_fsync_duration_seconds_bucket{le="0.001"} 5
 etcd_disk_wal_fsync_duration_seconds_bucket{le="0.002"} 8

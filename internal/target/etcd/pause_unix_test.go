@@ -7,5 +7,5 @@ import (
 	"syscall"
 )
 
-// pause stops a process with SIGSTOP.
-func pause(p *os.Process) error { return p.Signal(syscall.SIGSTOP) }
+// pauseProcess stops a process with SIGSTOP.
+func pauseProcess(p *os.Process) error { return p.Signal(syscall.SIGSTOP) }

@@ -46,15 +46,15 @@ type Server struct {
 	mu          sync.Mutex
 	conns       map[string]*conn  // the connection to each node, keyed by node name
 	memberNames map[uint64]string // member names, keyed by member ID
-	started     map[string]bool   // the nodes that have been started at least once
+	everStarted map[string]bool   // the nodes that have been started at least once
 	// joinClusterFlags holds, by node name, the value of --initial-cluster for the next start of a new member.
-	joining              map[string]string
+	joinClusterFlags     map[string]string
 	maxCompactedRevision int64 // the highest compacted revision that Digests has seen
 }
 
 // Speaking returns a Server that only queries the status of a program that speaks etcd's protocol on port.
 func Speaking(port int) *Server {
-	return &Server{port: port, conns: map[string]*conn{}, started: map[string]bool{}, joining: map[string]string{}}
+	return &Server{port: port, conns: map[string]*conn{}, everStarted: map[string]bool{}, joinClusterFlags: map[string]string{}}
 }
 
 // Open is the target's [kind.Constructor].
@@ -69,7 +69,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	if t.Path, t.Version, err = Recipe.Find(t.Config["version"]); err != nil {
 		return nil, err
 	}
-	if tooOld(t.Version) {
+	if isVersionTooOld(t.Version) {
 		return nil, fmt.Errorf("%w: %s is etcd %s, but 3.5 or later is required: brownout target build etcd",
 			errors.ErrUnsupported, t.Path, t.Version)
 	}
@@ -77,8 +77,8 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	return t, nil
 }
 
-// tooOld reports whether a version is older than 3.5. Older nodes do not report everything that brownout queries.
-func tooOld(version string) bool {
+// isVersionTooOld reports whether a version is older than 3.5. Older nodes do not report everything that brownout queries.
+func isVersionTooOld(version string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(version, "%d.%d.", &major, &minor)
 	return err == nil && (major < 3 || (major == 3 && minor < 5))
@@ -110,10 +110,10 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	members := strings.Join(all, ",")
 	state := "new"
 	t.mu.Lock()
-	joins := t.joining[n.Name()]
-	delete(t.joining, n.Name())
+	joins := t.joinClusterFlags[n.Name()]
+	delete(t.joinClusterFlags, n.Name())
 	t.mu.Unlock()
-	if lost := t.lostData(n); joins != "" {
+	if lost := t.recordStartAndDetectDataLoss(n); joins != "" {
 		members = joins
 		state = "existing"
 	} else if lost && n.IsMember() {
@@ -154,8 +154,8 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 // settingsFlags converts the settings to etcd's command-line flags.
 func settingsFlags(config map[string]string) []string {
 	return append([]string{
-		"--heartbeat-interval=" + milliseconds(config, "heartbeat"),
-		"--election-timeout=" + milliseconds(config, "election"),
+		"--heartbeat-interval=" + settingInMilliseconds(config, "heartbeat"),
+		"--election-timeout=" + settingInMilliseconds(config, "election"),
 		"--snapshot-count=" + config["snapshot_count"], "--quota-backend-bytes=" + config["quota"],
 	}, strings.Fields(config["flags"])...)
 }
@@ -164,7 +164,7 @@ func httpURL(a netip.Addr, port int) string {
 	return "http://" + netip.AddrPortFrom(a, uint16(port)).String()
 }
 
-func milliseconds(config map[string]string, name string) string {
+func settingInMilliseconds(config map[string]string, name string) string {
 	return strconv.FormatInt(kind.Duration(config, name).Milliseconds(), 10)
 }
 
@@ -178,12 +178,12 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 		return cluster.Status{}, err
 	}
 	return cluster.Status{
-		Node: n.Name(), Ready: leader != "", Role: role(st), Leader: leader, Term: st.GetRaftTerm(),
+		Node: n.Name(), Ready: leader != "", Role: raftRoleOf(st), Leader: leader, Term: st.GetRaftTerm(),
 		Applied: st.GetRaftAppliedIndex(),
 	}, nil
 }
 
-func role(st *pb.StatusResponse) string {
+func raftRoleOf(st *pb.StatusResponse) string {
 	switch st.GetLeader() {
 	case 0:
 		return "candidate"

@@ -5,8 +5,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// putIf returns a transaction that writes the value if the condition holds, and reads the key otherwise.
-func putIf(condition *pb.Compare, key, value string) *pb.TxnRequest {
+// newConditionalPut returns a transaction that writes the value if the condition holds, and reads the key otherwise.
+func newConditionalPut(condition *pb.Compare, key, value string) *pb.TxnRequest {
 	return &pb.TxnRequest{
 		Compare: []*pb.Compare{condition},
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}}}},
@@ -14,24 +14,24 @@ func putIf(condition *pb.Compare, key, value string) *pb.TxnRequest {
 	}
 }
 
-// valueIs returns the condition that key has the given value. It never holds for an absent key.
-func valueIs(key, value string) *pb.Compare {
+// compareValue returns the condition that key has the given value. It never holds for an absent key.
+func compareValue(key, value string) *pb.Compare {
 	return &pb.Compare{
 		Key: []byte(key), Target: pb.Compare_VALUE, Result: pb.Compare_EQUAL,
 		TargetUnion: &pb.Compare_Value{Value: []byte(value)},
 	}
 }
 
-// revisionIs returns the condition that key was last written at the given revision. Revision 0 means that the key is
+// compareRevision returns the condition that key was last written at the given revision. Revision 0 means that the key is
 // absent.
-func revisionIs(key string, revision int64) *pb.Compare {
+func compareRevision(key string, revision int64) *pb.Compare {
 	return &pb.Compare{
 		Key: []byte(key), Target: pb.Compare_MOD, Result: pb.Compare_EQUAL,
 		TargetUnion: &pb.Compare_ModRevision{ModRevision: revision},
 	}
 }
 
-// failureBranchKVs returns what a [putIf] transaction read when its condition did not hold.
+// failureBranchKVs returns what a [newConditionalPut] transaction read when its condition did not hold.
 func failureBranchKVs(r *pb.TxnResponse) []*mvccpb.KeyValue {
 	for _, op := range r.GetResponses() {
 		return op.GetResponseRange().GetKvs()

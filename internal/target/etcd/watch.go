@@ -15,7 +15,7 @@ import (
 
 // watchDialOptions set small fixed flow-control windows. They keep gRPC from growing its buffers, so that a slow
 // watcher slows the node's stream.
-var watchWindows = []grpc.DialOption{grpc.WithStaticStreamWindowSize(64 << 10), grpc.WithStaticConnWindowSize(1 << 20)}
+var watchDialOptions = []grpc.DialOption{grpc.WithStaticStreamWindowSize(64 << 10), grpc.WithStaticConnWindowSize(1 << 20)}
 
 // A watchStream is a gRPC stream with one watch. It does not require the node to have a leader, so it stays open on a
 // partitioned node.
@@ -81,8 +81,8 @@ func (c *caller) closeWatch() {
 	}
 }
 
-// poll returns the next response of the client's watch, or an empty answer if none arrives within q.WaitMS.
-func (c *caller) poll(ctx context.Context, q catalog.Query) (a catalog.Answer) {
+// pollWatch returns the next response of the client's watch, or an empty answer if none arrives within q.WaitMS.
+func (c *caller) pollWatch(ctx context.Context, q catalog.Query) (a catalog.Answer) {
 	w := c.watch
 	if w == nil {
 		return catalog.Answer{Closed: "the connection was closed"}
