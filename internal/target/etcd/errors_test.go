@@ -26,23 +26,23 @@ func TestErrorsAreClassifiedByWhetherTheRequestMayHaveApplied(t *testing.T) {
 		write, read classification
 	}{
 		{"no leader", rpctypes.ErrGRPCNoLeader, notApplied, notApplied},
-		{"much to apply", rpctypes.ErrGRPCRequestTooManyRequests, notApplied, notApplied},
-		{"the same without its code", status.Error(codes.Unknown, "etcdserver: too many requests"), notApplied, notApplied},
-		{"Raft took no proposal", status.Error(codes.Unknown, "raft proposal dropped"), notApplied, notApplied},
+		{"too many requests", rpctypes.ErrGRPCRequestTooManyRequests, notApplied, notApplied},
+		{"too many requests without the gRPC code", status.Error(codes.Unknown, "etcdserver: too many requests"), notApplied, notApplied},
+		{"Raft dropped the proposal", status.Error(codes.Unknown, "raft proposal dropped"), notApplied, notApplied},
 		{"too large", rpctypes.ErrGRPCRequestTooLarge, refused, refused},
 		{"too large for gRPC", status.Error(codes.ResourceExhausted, "grpc: received message larger than max (9 vs. 8)"), refused, refused},
 
-		{"proposed, no answer of Raft's", rpctypes.ErrGRPCTimeout, unknown, notApplied},
-		{"proposed before an election", rpctypes.ErrGRPCTimeoutDueToLeaderFail, unknown, notApplied},
-		{"proposed while connections were lost", rpctypes.ErrGRPCTimeoutDueToConnectionLost, unknown, notApplied},
+		{"proposal timed out", rpctypes.ErrGRPCTimeout, unknown, notApplied},
+		{"proposal timed out after a leader failure", rpctypes.ErrGRPCTimeoutDueToLeaderFail, unknown, notApplied},
+		{"proposal timed out after a lost connection", rpctypes.ErrGRPCTimeoutDueToConnectionLost, unknown, notApplied},
 		{"the leader changed", rpctypes.ErrGRPCLeaderChanged, unknown, notApplied},
 		{"the server stops", rpctypes.ErrGRPCStopped, unknown, notApplied},
-		{"over its quota, perhaps by this write", rpctypes.ErrGRPCNoSpace, unknown, notApplied},
-		{"nobody knows this one", status.Error(codes.Unknown, "etcdserver: of next year"), unknown, notApplied},
-		{"not one of gRPC's", errors.New("strange"), unknown, notApplied},
+		{"database quota exceeded", rpctypes.ErrGRPCNoSpace, unknown, notApplied},
+		{"unrecognized etcd error", status.Error(codes.Unknown, "etcdserver: of next year"), unknown, notApplied},
+		{"error that is not a gRPC status", errors.New("strange"), unknown, notApplied},
 
-		{"no answer in time", status.FromContextError(context.DeadlineExceeded).Err(), unknownNoReply, unknownNoReply},
-		{"given up", status.FromContextError(context.Canceled).Err(), unknownNoReply, unknownNoReply},
+		{"deadline exceeded", status.FromContextError(context.DeadlineExceeded).Err(), unknownNoReply, unknownNoReply},
+		{"request canceled", status.FromContextError(context.Canceled).Err(), unknownNoReply, unknownNoReply},
 		{"the connection broke", status.Error(codes.Unavailable, "error reading from server: EOF"), unknownNoReply, notAppliedNoReply},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -69,18 +69,18 @@ func TestSettingsValidationRejectsBadTimeoutsAndReservedFlags(t *testing.T) {
 		config map[string]string
 		want   string // a part of the expected message; "" if the settings are valid
 	}{
-		{"none", nil, ""},
-		{"all", map[string]string{"heartbeat": "10ms", "election": "50ms", "flags": "--max-txn-ops=256 --log-level debug"}, ""},
-		{"an election too soon", map[string]string{"election": "400ms"}, "less than 5 times heartbeat 100ms"},
-		{"a heartbeat too rare", map[string]string{"heartbeat": "500ms"}, "election 1s is less than"},
-		{"less than a millisecond", map[string]string{"heartbeat": "1500us"}, "whole milliseconds"},
-		{"what the cluster decides", map[string]string{"flags": "--data-dir=/tmp"}, "--data-dir is set by brownout"},
+		{"no settings", nil, ""},
+		{"valid timeouts and flags", map[string]string{"heartbeat": "10ms", "election": "50ms", "flags": "--max-txn-ops=256 --log-level debug"}, ""},
+		{"election timeout too short", map[string]string{"election": "400ms"}, "less than 5 times heartbeat 100ms"},
+		{"heartbeat interval too long", map[string]string{"heartbeat": "500ms"}, "election 1s is less than"},
+		{"heartbeat not in whole milliseconds", map[string]string{"heartbeat": "1500us"}, "whole milliseconds"},
+		{"flag that brownout sets", map[string]string{"flags": "--data-dir=/tmp"}, "--data-dir is set by brownout"},
 		{
-			"what is a setting",
+			"flag that has its own setting",
 			map[string]string{"flags": "--max-txn-ops 9 --quota-backend-bytes 9"},
 			"use the setting quota",
 		},
-		{"no flag", map[string]string{"flags": "debug"}, "is not a flag"},
+		{"argument that is not a flag", map[string]string{"flags": "debug"}, "is not a flag"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var messages []string
