@@ -48,10 +48,10 @@ const redisVersion = "7.0.0"
 // Errors are {"error":"..."} with status 400 (bad request), 409 (not possible in the current state), 501 (not supported
 // on this system) or 504 (timeout). The parameter ?timeout= limits a call; the default is 10s and the maximum 5m.
 func (s *server) serveAdmin(ctx context.Context) error {
-	srv := &http.Server{Handler: s.adminMux(ctx), ReadHeaderTimeout: 5 * time.Second}
+	srv := &http.Server{Handler: s.newAdminMux(ctx), ReadHeaderTimeout: 5 * time.Second}
 	stop := context.AfterFunc(ctx, func() { srv.Close() })
 	defer stop()
-	if err := srv.Serve(transport.RetryListener{Listener: s.admin, Ctx: ctx}); ctx.Err() == nil {
+	if err := srv.Serve(transport.RetryListener{Listener: s.adminListener, Ctx: ctx}); ctx.Err() == nil {
 		return fmt.Errorf("serve admin: %w", err)
 	}
 	return nil
@@ -60,36 +60,36 @@ func (s *server) serveAdmin(ctx context.Context) error {
 // An adminAction handles one admin request and returns the value to send as JSON; in is the request's body.
 type adminAction func(ctx context.Context, in json.RawMessage) (any, error)
 
-func (s *server) adminMux(ctx context.Context) *http.ServeMux {
+func (s *server) newAdminMux(ctx context.Context) *http.ServeMux {
 	mux := http.NewServeMux()
 	for pattern, do := range map[string]adminAction{
 		"GET /status":          func(context.Context, json.RawMessage) (any, error) { return s.status(), nil },
 		"GET /metrics":         func(context.Context, json.RawMessage) (any, error) { return s.metrics(), nil },
-		"GET /statehash":       s.stateHash,
-		"POST /kick":           s.kick,
-		"POST /transfer":       s.transfer,
-		"POST /stepdown":       s.stepDown,
-		"POST /snapshot":       s.inAllShards((*group).snapshot),
-		"POST /compact":        s.inAllShards((*group).compact),
-		"POST /defragment":     s.inAllShards((*group).defragment),
-		"GET /storage":         s.storage,
-		"POST /members/add":    s.changeMembers((*group).addMember),
-		"POST /members/remove": s.changeMembers((*group).removeMember),
-		"POST /fault/gcpause":  s.gcPause,
-		"GET /clock":           s.clock.serveReadings,
-		"POST /fault/clock":    s.clock.serveFault,
-		"POST /fault/gcstorm":  s.storm.serve,
-		"POST /fault/lock":     s.lockFault,
-		"POST /fault/codec":    s.codecFault,
-		"POST /profile":        s.setProfileRates,
-		"GET /settings":        s.settings,
-		"POST /codec":          s.setCodec,
-		"GET /collector":       getGCSettings,
-		"POST /collector":      s.setGCSettings,
+		"GET /statehash":       s.handleStateHash,
+		"POST /kick":           s.handleKick,
+		"POST /transfer":       s.handleTransfer,
+		"POST /stepdown":       s.handleStepDown,
+		"POST /snapshot":       s.actionForAllShards((*group).takeSnapshot),
+		"POST /compact":        s.actionForAllShards((*group).compact),
+		"POST /defragment":     s.actionForAllShards((*group).defragment),
+		"GET /storage":         s.handleStorage,
+		"POST /members/add":    s.memberChangeAction((*group).addMember),
+		"POST /members/remove": s.memberChangeAction((*group).removeMember),
+		"POST /fault/gcpause":  s.handleGCPause,
+		"GET /clock":           s.clock.handleClockReadings,
+		"POST /fault/clock":    s.clock.handleClockFault,
+		"POST /fault/gcstorm":  s.gcStorm.handleFaultRequest,
+		"POST /fault/lock":     s.handleLockFault,
+		"POST /fault/codec":    s.handleCodecFault,
+		"POST /profile":        s.handleSetProfileRates,
+		"GET /settings":        s.handleSettings,
+		"POST /codec":          s.handleSetCodec,
+		"GET /collector":       handleGetGCSettings,
+		"POST /collector":      s.handleSetGCSettings,
 	} {
-		mux.Handle(pattern, adminHandler(ctx, do))
+		mux.Handle(pattern, newAdminHandler(ctx, do))
 	}
-	mux.HandleFunc("GET /ask", s.serveAsk(ctx))
+	mux.HandleFunc("GET /ask", s.newAskHandler(ctx))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
@@ -106,26 +106,26 @@ var okReply = struct {
 // errBadRequest marks an invalid admin request, which gets status 400.
 var errBadRequest = errors.New("bad request")
 
-// adminHandler adapts do to HTTP. The action's context ends at the request's timeout or when serverCtx ends.
-func adminHandler(serverCtx context.Context, do adminAction) http.Handler {
+// newAdminHandler adapts do to HTTP. The action's context ends at the request's timeout or when serverCtx ends.
+func newAdminHandler(serverCtx context.Context, do adminAction) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), adminTimeout(r))
+		ctx, cancel := context.WithTimeout(r.Context(), adminRequestTimeout(r))
 		defer cancel()
 		defer context.AfterFunc(serverCtx, cancel)()
 		var in json.RawMessage
 		if r.ContentLength != 0 {
 			if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<16)).Decode(&in); err != nil {
-				adminReply(w, nil, fmt.Errorf("%w: %v", errBadRequest, err))
+				writeAdminReply(w, nil, fmt.Errorf("%w: %v", errBadRequest, err))
 				return
 			}
 		}
 		out, err := do(ctx, in)
-		adminReply(w, out, err)
+		writeAdminReply(w, out, err)
 	})
 }
 
 // adminRequestTimeout returns the request's timeout parameter, capped at 5 minutes, or 10 seconds if there is none.
-func adminTimeout(r *http.Request) time.Duration {
+func adminRequestTimeout(r *http.Request) time.Duration {
 	if d, err := time.ParseDuration(r.URL.Query().Get("timeout")); err == nil && d > 0 {
 		return min(d, 5*time.Minute)
 	}
@@ -133,7 +133,7 @@ func adminTimeout(r *http.Request) time.Duration {
 }
 
 // writeAdminReply sends out as JSON. If err is not nil, it sends the error instead, with the matching HTTP status.
-func adminReply(w http.ResponseWriter, out any, err error) {
+func writeAdminReply(w http.ResponseWriter, out any, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	switch {
 	case err == nil:
@@ -174,7 +174,7 @@ func (s *server) parseShardRequest(in json.RawMessage) (*group, shardRequest, er
 }
 
 // handleKick handles POST /kick, which makes this node start an election in the requested shard.
-func (s *server) kick(_ context.Context, in json.RawMessage) (any, error) {
+func (s *server) handleKick(_ context.Context, in json.RawMessage) (any, error) {
 	g, _, err := s.parseShardRequest(in)
 	if err != nil {
 		return nil, err
@@ -182,22 +182,22 @@ func (s *server) kick(_ context.Context, in json.RawMessage) (any, error) {
 	return okReply, g.startElection()
 }
 
-func (s *server) stepDown(ctx context.Context, in json.RawMessage) (any, error) {
+func (s *server) handleStepDown(ctx context.Context, in json.RawMessage) (any, error) {
 	g, _, err := s.parseShardRequest(in)
 	if err != nil {
 		return nil, err
 	}
-	return okReply, g.transferTo(ctx, withoutPeer(g.voters(), s.c.ID))
+	return okReply, g.transferTo(ctx, withoutPeer(g.voters(), s.cfg.ID))
 }
 
-func (s *server) transfer(ctx context.Context, in json.RawMessage) (any, error) {
+func (s *server) handleTransfer(ctx context.Context, in json.RawMessage) (any, error) {
 	g, req, err := s.parseShardRequest(in)
 	switch {
 	case err != nil:
 		return nil, err
 	case req.To == "":
-		return s.stepDown(ctx, in)
-	case req.To == s.c.ID:
+		return s.handleStepDown(ctx, in)
+	case req.To == s.cfg.ID:
 		return nil, errors.New("cannot transfer leadership to itself")
 	}
 	for _, p := range g.voters() {
@@ -210,7 +210,7 @@ func (s *server) transfer(ctx context.Context, in json.RawMessage) (any, error) 
 
 const maxGCPause = time.Minute
 
-func (s *server) gcPause(_ context.Context, in json.RawMessage) (any, error) {
+func (s *server) handleGCPause(_ context.Context, in json.RawMessage) (any, error) {
 	var req struct {
 		LengthNS int64 `json:"length_ns"`
 	}

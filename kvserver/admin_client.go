@@ -20,20 +20,20 @@ const askProtocol = "kvserver-ask"
 
 // These are the one-byte requests of the polling protocol (see askProtocol).
 const (
-	requestStatus  = 's' // requests a Status
-	requestMetrics = 'm' // requests Metrics
+	askStatusByte  = 's' // requests a Status
+	askMetricsByte = 'm' // requests Metrics
 )
 
-// serveAsk returns the handler of GET /ask, which runs until the caller disconnects or serverCtx ends.
-func (s *server) serveAsk(serverCtx context.Context) http.HandlerFunc {
+// newAskHandler returns the handler of GET /ask, which runs until the caller disconnects or serverCtx ends.
+func (s *server) newAskHandler(serverCtx context.Context) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Upgrade") != askProtocol {
-			adminReply(w, nil, fmt.Errorf("%w: it needs the header Upgrade: %s", errBadRequest, askProtocol))
+			writeAdminReply(w, nil, fmt.Errorf("%w: it needs the header Upgrade: %s", errBadRequest, askProtocol))
 			return
 		}
 		conn, rw, err := http.NewResponseController(w).Hijack()
 		if err != nil {
-			adminReply(w, nil, err)
+			writeAdminReply(w, nil, err)
 			return
 		}
 		defer conn.Close()
@@ -46,9 +46,9 @@ func (s *server) serveAsk(serverCtx context.Context) http.HandlerFunc {
 			request, err := rw.ReadByte()
 			switch {
 			case err != nil:
-			case request == requestStatus:
+			case request == askStatusByte:
 				err = out.Encode(s.status())
-			case request == requestMetrics:
+			case request == askMetricsByte:
 				err = out.Encode(s.metrics())
 			default:
 				err = errBadRequest
@@ -78,12 +78,12 @@ func NewAsker(socket string) *Asker { return &Asker{socket: socket} }
 
 // Status returns the response to GET /status.
 func (a *Asker) Status(ctx context.Context) (st Status, err error) {
-	return st, a.roundTrip(ctx, requestStatus, &st)
+	return st, a.roundTrip(ctx, askStatusByte, &st)
 }
 
 // Metrics returns the response to GET /metrics.
 func (a *Asker) Metrics(ctx context.Context) (m Metrics, err error) {
-	return m, a.roundTrip(ctx, requestMetrics, &m)
+	return m, a.roundTrip(ctx, askMetricsByte, &m)
 }
 
 // Close closes the connection, if there is one.

@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestAdminEndpoints(t *testing.T) {
+func TestAdminEndpointsReportStateAndChangeLeader(t *testing.T) {
 	k := startCluster(t, 3, func(c *Config) { c.Log = "memory" }, nil)
-	lead := k.leader()
+	lead := k.waitForLeader()
 	c := k.dial(lead)
 	for i := range 20 {
 		c.mustReply("OK", "SET", fmt.Sprint(i), "v")
@@ -23,8 +23,8 @@ func TestAdminEndpoints(t *testing.T) {
 		for i := range k.nodes {
 			eventually(t, "leader", func() bool {
 				var st Status
-				k.admin(i, "GET", "/status", "", &st)
-				return st.Leader == k.conf[lead].ID && st.LeaderClient == k.conf[lead].Client && st.Term > 0 &&
+				k.callAdmin(i, "GET", "/status", "", &st)
+				return st.Leader == k.configs[lead].ID && st.LeaderClient == k.configs[lead].Client && st.Term > 0 &&
 					st.UptimeNS > 0 && len(st.Peers) == 3
 			})
 		}
@@ -35,29 +35,29 @@ func TestAdminEndpoints(t *testing.T) {
 			SHA256  string
 		}
 		var want hash
-		k.admin(lead, "GET", "/statehash", "", &want)
+		k.callAdmin(lead, "GET", "/statehash", "", &want)
 		for i := range k.nodes {
 			eventually(t, "equal hash", func() bool {
 				var got hash
-				k.admin(i, "GET", "/statehash", "", &got)
+				k.callAdmin(i, "GET", "/statehash", "", &got)
 				return got == want && len(got.SHA256) == 64
 			})
 		}
 	})
 	t.Run("metrics count", func(t *testing.T) {
 		var m Metrics
-		k.admin(lead, "GET", "/metrics", "", &m)
+		k.callAdmin(lead, "GET", "/metrics", "", &m)
 		if m.EntryCommands < 20 || m.ReadsConfirmed < 1 || m.Store.Count < 20 || m.Commit.P50NS == 0 ||
 			m.Runtime.HeapBytes == 0 || m.PeerRTT.Count == 0 {
 			t.Errorf("metrics = %+v, want at least 20 commands, a read, and what they cost", m)
 		}
 	})
 	t.Run("an asker hears the same", func(t *testing.T) {
-		a := NewAsker(k.conf[lead].Admin)
+		a := NewAsker(k.configs[lead].Admin)
 		defer a.Close()
 		for range 3 { // all three iterations use the same connection
 			var want Status
-			k.admin(lead, "GET", "/status", "", &want)
+			k.callAdmin(lead, "GET", "/status", "", &want)
 			got, err := a.Status(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -83,7 +83,7 @@ func TestAdminEndpoints(t *testing.T) {
 			t.Errorf("after that: %v", err)
 		}
 		var e struct{ Error string }
-		if code := k.admin(lead, "GET", "/ask", "", &e); code != 400 || e.Error == "" {
+		if code := k.callAdmin(lead, "GET", "/ask", "", &e); code != 400 || e.Error == "" {
 			t.Errorf("GET /ask without an upgrade = %d %q, want 400 and a reason", code, e.Error)
 		}
 	})
@@ -92,7 +92,7 @@ func TestAdminEndpoints(t *testing.T) {
 		var p struct {
 			PauseNS int64 `json:"pause_ns"`
 		}
-		code := k.admin(lead, "POST", "/fault/gcpause", `{"length_ns":50000000}`, &p)
+		code := k.callAdmin(lead, "POST", "/fault/gcpause", `{"length_ns":50000000}`, &p)
 		if code == 501 {
 			t.Skip("needs Linux")
 		}
@@ -117,7 +117,7 @@ func TestAdminEndpoints(t *testing.T) {
 			{"/transfer", `{"to":"n7"}`, 400},
 		} {
 			var e struct{ Error string }
-			if code := k.admin(lead, "POST", tt.path, tt.body, &e); code != tt.want || e.Error == "" {
+			if code := k.callAdmin(lead, "POST", tt.path, tt.body, &e); code != tt.want || e.Error == "" {
 				t.Errorf("POST %s %s = %d %q, want %d and a reason", tt.path, tt.body, code, e.Error, tt.want)
 			}
 		}
@@ -125,26 +125,26 @@ func TestAdminEndpoints(t *testing.T) {
 	t.Run("a kicked follower takes over", func(t *testing.T) {
 		successor := (lead + 1) % 3
 		var ok struct{ OK bool }
-		if code := k.admin(successor, "POST", "/kick", "", &ok); code != 200 {
+		if code := k.callAdmin(successor, "POST", "/kick", "", &ok); code != 200 {
 			t.Errorf("POST /kick = %d", code)
 		}
-		eventually(t, "new leader", func() bool { return k.nodes[successor].s.status().Readable })
+		eventually(t, "new leader", func() bool { return k.nodes[successor].srv.status().Readable })
 	})
 	t.Run("a leader can step down", func(t *testing.T) {
-		now := k.leader()
+		now := k.waitForLeader()
 		var ok struct{ OK bool }
-		if code := k.admin(now, "POST", "/stepdown", "", &ok); code != 200 {
+		if code := k.callAdmin(now, "POST", "/stepdown", "", &ok); code != 200 {
 			t.Errorf("POST /stepdown = %d", code)
 		}
-		eventually(t, "another leader", func() bool { return k.leader() != now })
+		eventually(t, "another leader", func() bool { return k.waitForLeader() != now })
 	})
 }
 
-func TestReadModes(t *testing.T) {
+func TestFollowerRedirectsLeaseReadsAndServesLocalReads(t *testing.T) {
 	for _, mode := range []string{"lease", "local"} {
 		t.Run(mode, func(t *testing.T) {
 			k := startCluster(t, 3, func(c *Config) { c.Log, c.Reads = "memory", mode }, nil)
-			lead := k.leader()
+			lead := k.waitForLeader()
 			c := k.dial(lead)
 			c.mustReply("OK", "SET", "k", "v")
 			c.mustReply(`"v"`, "GET", "k")
@@ -154,7 +154,7 @@ func TestReadModes(t *testing.T) {
 			}
 			follower := k.dial((lead + 1) % 3)
 			if mode == "lease" {
-				follower.mustRedirect("k", k.conf[lead].Client)
+				follower.mustRedirect("k", k.configs[lead].Client)
 				return
 			}
 			eventually(t, "local read on a follower", func() bool { return follower.do("GET", "k") == `"w"` })
@@ -165,15 +165,15 @@ func TestReadModes(t *testing.T) {
 func TestCodecAndGCSettingsChangeAtRuntime(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory"; c.CodecFields = 2 }, nil)
 	var before Collector
-	k.admin(0, "GET", "/collector", "", &before)
+	k.callAdmin(0, "GET", "/collector", "", &before)
 	t.Cleanup(func() {
-		k.admin(0, "POST", "/collector", fmt.Sprintf(`{"gogc":%d,"memory_bytes":%d}`, before.GOGC, before.MemoryBytes),
+		k.callAdmin(0, "POST", "/collector", fmt.Sprintf(`{"gogc":%d,"memory_bytes":%d}`, before.GOGC, before.MemoryBytes),
 			new(any))
 	})
 	post := func(path, body string, want int) {
 		t.Helper()
 		var e struct{ Error string }
-		if code := k.admin(0, "POST", path, body, &e); code != want {
+		if code := k.callAdmin(0, "POST", path, body, &e); code != want {
 			t.Fatalf("POST %s %s = %d %s, want %d", path, body, code, e.Error, want)
 		}
 	}
@@ -181,14 +181,14 @@ func TestCodecAndGCSettingsChangeAtRuntime(t *testing.T) {
 	post("/codec", `{"codec":"json"}`, 200)
 	var c Config
 	var m Metrics
-	k.admin(0, "GET", "/settings", "", &c)
-	k.admin(0, "GET", "/metrics", "", &m)
+	k.callAdmin(0, "GET", "/settings", "", &c)
+	k.callAdmin(0, "GET", "/metrics", "", &m)
 	if c.Codec != "json" || m.Codec.Name != "xml" || m.Codec.BloatBytes != 100 {
 		t.Errorf("the node's codec is %s and %s in force, with %d bytes more; want json below a fault's xml with 100",
 			c.Codec, m.Codec.Name, m.Codec.BloatBytes)
 	}
 	post("/fault/codec", `{}`, 200)
-	if k.admin(0, "GET", "/metrics", "", &m); m.Codec.Name != "json" || m.Codec.Fields != 2 {
+	if k.callAdmin(0, "GET", "/metrics", "", &m); m.Codec.Name != "json" || m.Codec.Fields != 2 {
 		t.Errorf("after the fault: %+v, want json with the node's own two fields", m.Codec)
 	}
 	post("/codec", `{"codec":"yaml"}`, 400)
@@ -199,7 +199,7 @@ func TestCodecAndGCSettingsChangeAtRuntime(t *testing.T) {
 	post("/collector", `{"gogc":321,"memory_bytes":1073741824}`, 200)
 	for _, when := range []string{"during a storm", "after it"} {
 		var now Collector
-		if k.admin(0, "GET", "/collector", "", &now); now != (Collector{321, 1 << 30}) {
+		if k.callAdmin(0, "GET", "/collector", "", &now); now != (Collector{321, 1 << 30}) {
 			t.Errorf("%s: %+v, want what was asked", when, now)
 		}
 		post("/fault/gcstorm", `{}`, 200)

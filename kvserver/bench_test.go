@@ -52,7 +52,7 @@ func BenchmarkReadLinearizable(b *testing.B) {
 	}{{"clients=1", 1, 1}, {"clients=100/shared", 100, benchConns}, {"clients=100/own", 100, 100}} {
 		b.Run(tt.name, func(b *testing.B) {
 			k := startProcesses(b, 3, nil)
-			c := k.dial(k.leaderProcess())
+			c := k.dial(k.waitForLeaderProcess())
 			var fill [][]string
 			for i := range int64(benchKeys) {
 				fill = append(fill, []string{"SET", benchKey(i), value})
@@ -70,8 +70,8 @@ func benchKey(i int64) string { return "key:" + strconv.FormatInt(i*7919%benchKe
 func runLoad(
 	b *testing.B, k *testCluster, n, conns int, command func(b []byte, i int64) []byte, want string,
 ) time.Duration {
-	lead := k.leaderProcess()
-	lines, err := kvload.Dial(min(n, conns), func() (net.Conn, error) { return net.Dial("tcp", k.conf[lead].Client) })
+	lead := k.waitForLeaderProcess()
+	lines, err := kvload.Dial(min(n, conns), func() (net.Conn, error) { return net.Dial("tcp", k.configs[lead].Client) })
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func runLoad(
 	b.ReportMetric(float64(got.Quantile(0.5).Nanoseconds())/1e3, "p50-µs")
 	b.ReportMetric(float64(got.Quantile(0.99).Nanoseconds())/1e3, "p99-µs")
 	var m Metrics
-	k.admin(lead, "GET", "/metrics", "", &m)
+	k.callAdmin(lead, "GET", "/metrics", "", &m)
 	if m.Entries > 0 {
 		b.ReportMetric(float64(m.Store.P50NS)/1e3, "leader-store-p50-µs")
 		b.ReportMetric(float64(m.EntryCommands)/float64(m.Entries), "commands/entry")

@@ -17,34 +17,34 @@ import (
 // These are the names of bugs that can be enabled on purpose ("planted"), to show whether a testbed can find them.
 // Config.Bug selects a bug, and requires Config.AllowBugs.
 const (
-	bugFollowerRead = "stale-follower-read" // a follower serves reads from its own state
+	bugStaleFollowerRead = "stale-follower-read" // a follower serves reads from its own state
 	// In read mode "lease", the leader's lease never times out. It ends only when the node learns of another leader.
-	bugUnguardedLease   = "unguarded-lease"
-	bugDirtyRead        = "dirty-read"           // a deposed leader serves reads that include its uncommitted writes
-	bugEarlyAck         = "ack-before-quorum"    // a write is acknowledged when it is proposed
-	bugAckBeforeFsync   = "ack-before-fsync"     // the WAL is synced only periodically, not on every append
-	bugDoubleApply      = "double-apply"         // an entry that is slow to commit is proposed again
-	bugLostAppend       = "append-lost"          // an APPEND during a snapshot is acknowledged but not applied
-	bugBlindCAS         = "cas-ignores-expected" // CAS swaps without comparing the current value
-	bugDeleteResurrects = "delete-resurrects"    // deleted keys reappear
-	bugReorderedApply   = "reordered-apply"      // the last node applies the writes of an entry in reverse order
-	bugShortSnapshot    = "short-snapshot"       // a snapshot lacks the last writes
+	bugLeaseNeverExpires    = "unguarded-lease"
+	bugDirtyRead            = "dirty-read"           // a deposed leader serves reads that include its uncommitted writes
+	bugAckBeforeQuorum      = "ack-before-quorum"    // a write is acknowledged when it is proposed
+	bugAckBeforeFsync       = "ack-before-fsync"     // the WAL is synced only periodically, not on every append
+	bugDoubleApply          = "double-apply"         // an entry that is slow to commit is proposed again
+	bugLostAppend           = "append-lost"          // an APPEND during a snapshot is acknowledged but not applied
+	bugCASIgnoresExpected   = "cas-ignores-expected" // CAS swaps without comparing the current value
+	bugDeleteResurrects     = "delete-resurrects"    // deleted keys reappear
+	bugReorderedApply       = "reordered-apply"      // the last node applies the writes of an entry in reverse order
+	bugSnapshotMissesWrites = "short-snapshot"       // a snapshot lacks the last writes
 	// The directory entries of a snapshot's files are not synced, as hashicorp/raft#744 reports for the library.
-	bugSnapshotNames     = "snapshot-names"
-	bugHangAfterElection = "hang-after-election" // log appends hang on every leader but the cluster's first
-	bugVoteNotStored     = "vote-not-stored"     // a node loses its term and its vote when it restarts
-	bugSnapshotOffByOne  = "snapshot-off-by-one" // a snapshot lacks the last entry that it claims to hold
-	bugStaleTerm         = "stale-term-accepted" // a follower accepts entries from a leader of an earlier term
+	bugUnsyncedSnapshotDir = "snapshot-names"
+	bugHangAfterElection   = "hang-after-election" // log appends hang on every leader but the cluster's first
+	bugVoteNotStored       = "vote-not-stored"     // a node loses its term and its vote when it restarts
+	bugSnapshotOffByOne    = "snapshot-off-by-one" // a snapshot lacks the last entry that it claims to hold
+	bugStaleTermAccepted   = "stale-term-accepted" // a follower accepts entries from a leader of an earlier term
 )
 
 const noBug = "none" // the value of Config.Bug that explicitly selects no bug
 
 // Bugs lists the planted bugs.
 var Bugs = []string{
-	bugFollowerRead, bugUnguardedLease, bugDirtyRead, bugEarlyAck, bugAckBeforeFsync, bugDoubleApply, bugLostAppend,
-	bugBlindCAS,
-	bugDeleteResurrects, bugReorderedApply, bugShortSnapshot, bugSnapshotNames, bugHangAfterElection, bugVoteNotStored,
-	bugSnapshotOffByOne, bugStaleTerm,
+	bugStaleFollowerRead, bugLeaseNeverExpires, bugDirtyRead, bugAckBeforeQuorum, bugAckBeforeFsync, bugDoubleApply, bugLostAppend,
+	bugCASIgnoresExpected,
+	bugDeleteResurrects, bugReorderedApply, bugSnapshotMissesWrites, bugUnsyncedSnapshotDir, bugHangAfterElection, bugVoteNotStored,
+	bugSnapshotOffByOne, bugStaleTermAccepted,
 }
 
 // checkBug returns an error if c.Bug is unknown, or is set without c.AllowBugs.
@@ -66,8 +66,8 @@ const doubleApplyDelay = 100 * time.Millisecond
 // injectProposalBugs triggers the planted bugs that affect a log entry between its proposal and its commit. The caller
 // calls end when the entry's outcome is known.
 func (p *proposer) injectProposalBugs(batch []pendingOp, ops []op, entry []byte) (end func()) {
-	switch p.limits.Bug {
-	case bugEarlyAck:
+	switch p.cfg.Bug {
+	case bugAckBeforeQuorum:
 		for i, s := range batch {
 			switch ops[i].kind {
 			case opSet:
@@ -85,21 +85,21 @@ func (p *proposer) injectProposalBugs(batch []pendingOp, ops []op, entry []byte)
 
 // servesReadsAsNonLeader reports whether a planted bug makes this node serve reads although it is not the leader.
 func (f *readConfirmer) servesReadsAsNonLeader() bool {
-	switch f.c.Bug {
-	case bugFollowerRead:
+	switch f.cfg.Bug {
+	case bugStaleFollowerRead:
 		return true
 	case bugDirtyRead:
 		return f.currentTerm() > 0 // this node has been the leader before
-	case bugUnguardedLease:
+	case bugLeaseNeverExpires:
 		return f.currentTerm() == f.raft.CurrentTerm()
 	}
 	return false
 }
 
 // uncommittedSets holds the values of the SET commands submitted to a leader, committed or not, for bugDirtyRead.
-type dirtyState struct{ values sync.Map } // values maps each key to its latest value
+type uncommittedSets struct{ values sync.Map } // values maps each key to its latest value
 
-func (d *dirtyState) recordSets(ops []op) {
+func (d *uncommittedSets) recordSets(ops []op) {
 	for i := range ops {
 		if ops[i].kind == opSet {
 			d.values.Store(string(ops[i].args[0]), string(ops[i].args[1]))
@@ -117,7 +117,7 @@ func (p *proposer) readDirty(ops []op, res []result) {
 		if ops[i].kind != opGet {
 			continue
 		}
-		if v, ok := p.dirty.values.Load(string(ops[i].args[0])); ok {
+		if v, ok := p.uncommitted.values.Load(string(ops[i].args[0])); ok {
 			res[i] = bulkResult(v.(string))
 		}
 	}
@@ -146,8 +146,8 @@ type previousValue struct {
 }
 
 const (
-	resurrectAfter      = 200 // how many commands later bugDeleteResurrects restores a key
-	shortSnapshotWrites = 16  // how many writes bugSnapshotMissesWrites leaves out
+	resurrectAfterCommands    = 200 // how many commands later bugDeleteResurrects restores a key
+	writesOmittedFromSnapshot = 16  // how many writes bugSnapshotMissesWrites leaves out
 )
 
 func newFSMBugs(c Config) fsmBugs {
@@ -174,10 +174,10 @@ func (f *fsm) injectApplyBugs(o *op) (r result, skip bool) {
 			return intResult(len(old) + len(o.args[1])), true
 		}
 	case bugDeleteResurrects:
-		f.resurrect(o)
-	case bugShortSnapshot:
+		f.resurrectDeletedKeys(o)
+	case bugSnapshotMissesWrites:
 		f.recordPreviousValue(o)
-		b.recentWrites = b.recentWrites[max(0, len(b.recentWrites)-shortSnapshotWrites):]
+		b.recentWrites = b.recentWrites[max(0, len(b.recentWrites)-writesOmittedFromSnapshot):]
 	case bugSnapshotOffByOne:
 		f.recordPreviousValue(o)
 	}
@@ -202,7 +202,7 @@ func (b *fsmBugs) beginEntry() {
 // resurrectDeletedKeys implements bugDeleteResurrects. It records o if o deletes a key, either with DEL or with a SET
 // of a tombstone (a value that starts with "x"). It then restores the keys that were deleted more than
 // resurrectAfterCommands commands ago.
-func (f *fsm) resurrect(o *op) {
+func (f *fsm) resurrectDeletedKeys(o *op) {
 	b := &f.bugs
 	tombstone := func(v string) bool { return strings.HasPrefix(v, "x") }
 	if o.kind == opDel || (o.kind == opSet && tombstone(string(o.args[1]))) {
@@ -210,7 +210,7 @@ func (f *fsm) resurrect(o *op) {
 			b.deleted = append(b.deleted, deletion{string(o.args[0]), v, b.commandCount})
 		}
 	}
-	for len(b.deleted) > 0 && b.deleted[0].commandCount+resurrectAfter < b.commandCount {
+	for len(b.deleted) > 0 && b.deleted[0].commandCount+resurrectAfterCommands < b.commandCount {
 		d := b.deleted[0]
 		b.deleted = b.deleted[1:]
 		if v, exists := f.keys.Get([]byte(d.key)); !exists || tombstone(v) {
@@ -221,7 +221,7 @@ func (f *fsm) resurrect(o *op) {
 
 // dropRecentWrites returns v without the most recent writes if a snapshot bug is planted, and otherwise v itself.
 func (f *fsm) dropRecentWrites(v *stateView) *stateView {
-	if f.bugs.bug != bugShortSnapshot && f.bugs.bug != bugSnapshotOffByOne {
+	if f.bugs.bug != bugSnapshotMissesWrites && f.bugs.bug != bugSnapshotOffByOne {
 		return v
 	}
 	fresh := f.newEmpty()
@@ -237,7 +237,7 @@ func (f *fsm) dropRecentWrites(v *stateView) *stateView {
 	}
 	v.release()
 	fresh.keys.Publish()
-	return &stateView{keys: fresh.keys.Freeze(), sessions: v.sessions, applied: v.applied, release: func() {}}
+	return &stateView{keys: fresh.keys.Freeze(), sessions: v.sessions, appliedIndex: v.appliedIndex, release: func() {}}
 }
 
 // stableStoreFor returns the store for a node's term and vote: store, or a volatile one under bugVoteNotStored.
@@ -248,8 +248,8 @@ func stableStoreFor(c Config, store raft.StableStore) raft.StableStore {
 	return store
 }
 
-// lazySyncInterval is how often the log is synced under bugAckBeforeFsync.
-const lazySyncInterval = time.Second
+// ackBeforeFsyncSyncInterval is how often the log is synced under bugAckBeforeFsync.
+const ackBeforeFsyncSyncInterval = time.Second
 
 // A hangingLog is a log store whose appends can be blocked, for bugHangAfterElection.
 type hangingLog struct {
@@ -257,8 +257,8 @@ type hangingLog struct {
 	blockedUntil atomic.Value // holds a <-chan struct{}; once it is set, appends block until the channel is closed
 }
 
-// plantLogBug wraps store in a hangingLog if bugHangAfterElection is planted.
-func plantLogBug(c Config, store raft.LogStore) raft.LogStore {
+// withHangingLogBug wraps store in a hangingLog if bugHangAfterElection is planted.
+func withHangingLogBug(c Config, store raft.LogStore) raft.LogStore {
 	if c.Bug != bugHangAfterElection {
 		return store
 	}
@@ -268,7 +268,7 @@ func plantLogBug(c Config, store raft.LogStore) raft.LogStore {
 // injectElectionBug is called when this node becomes the leader. Under bugHangAfterElection it blocks the log until ctx
 // ends, unless the log is so short that this is the cluster's first leader.
 func (g *group) injectElectionBug(ctx context.Context) {
-	if h, ok := g.store.meter.LogStore.(*hangingLog); ok && g.raft.LastIndex() > 20 {
+	if h, ok := g.store.meteredLog.LogStore.(*hangingLog); ok && g.raft.LastIndex() > 20 {
 		h.blockedUntil.Store(ctx.Done())
 	}
 }

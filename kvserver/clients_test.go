@@ -79,10 +79,10 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 	return all
 }
 
-// TestExternalRedisLibraries runs each library against kvserver as a single server and as a cluster, with one shard and
+// TestExternalRedisClientLibrariesWorkAndSurviveFailover runs each library against kvserver as a single server and as a cluster, with one shard and
 // with several. With one shard it kills the leader, and the libraries must recover once there is a new one. node-redis
 // needs 5 s for that, after which it refreshes the cluster topology.
-func TestExternalRedisLibraries(t *testing.T) {
+func TestExternalRedisClientLibrariesWorkAndSurviveFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds programs, and waits for elections")
 	}
@@ -96,10 +96,10 @@ func TestExternalRedisLibraries(t *testing.T) {
 			k := startProcesses(t, 3,
 				func(c *Config) { c.Shards, c.Log = shards, "memory"; c.Kick = c.Kick || shards > 1 })
 			k.waitForShardLeaders(shards)
-			lead := k.leaderProcess()
-			runRedisTools(t, k.conf[lead].Client, shards)
+			lead := k.waitForLeaderProcess()
+			runRedisTools(t, k.configs[lead].Client, shards)
 			var addrs []string
-			for _, p := range k.conf[0].Peers {
+			for _, p := range k.configs[0].Peers {
 				addrs = append(addrs, p.Client)
 			}
 			slices.Reverse(addrs) // clients contact the first address first, so put a follower there
@@ -107,7 +107,7 @@ func TestExternalRedisLibraries(t *testing.T) {
 			leaderElected := make(chan struct{})
 			for _, l := range libraries {
 				if shards == 1 { // one node is the leader for all keys, so a single-server client works
-					used.Go(func() { runLibraryOnce(t, l, "single", k.conf[lead].Client) })
+					used.Go(func() { runLibraryOnce(t, l, "single", k.configs[lead].Client) })
 				}
 				if l.noFailover || shards > 1 {
 					used.Go(func() { runLibraryOnce(t, l, "once", strings.Join(addrs, ",")) })
@@ -134,7 +134,7 @@ func (k *testCluster) waitForShardLeaders(shards int) {
 		led := map[int]bool{}
 		for i, cmd := range k.procs {
 			var st Status
-			if cmd == nil || k.tryStatus(i, &st) != nil {
+			if cmd == nil || k.fetchStatus(i, &st) != nil {
 				continue
 			}
 			if st.Readable {

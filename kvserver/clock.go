@@ -19,14 +19,14 @@ type wallClock struct{ skew atomic.Pointer[clockSkew] }
 
 // A clockSkew is the offset and drift of a wallClock from the host's clock.
 type clockSkew struct {
-	since     time.Time     // when the drift began
-	offset    time.Duration // the total offset at the moment when the drift began
-	requested time.Duration // the part of offset that a ClockRequest set; the rest is earlier drift
-	rate      float64       // drift rate; 0.1 runs 10 % fast
+	driftStart      time.Time     // when the drift began
+	offset          time.Duration // the total offset at the moment when the drift began
+	requestedOffset time.Duration // the part of offset that a ClockRequest set; the rest is earlier drift
+	driftRate       float64       // drift rate; 0.1 runs 10 % fast
 }
 
-// at returns the clock's reading at the host's time t.
-func (c *wallClock) at(t time.Time) time.Time {
+// timeAt returns the clock's reading at the host's time t.
+func (c *wallClock) timeAt(t time.Time) time.Time {
 	s := c.skew.Load()
 	if s == nil {
 		return t
@@ -37,15 +37,15 @@ func (c *wallClock) at(t time.Time) time.Time {
 
 // offsetAt returns the offset, including drift, at the host's time t.
 func (s *clockSkew) offsetAt(t time.Time) time.Duration {
-	return s.offset + time.Duration(float64(t.Sub(s.since))*s.rate)
+	return s.offset + time.Duration(float64(t.Sub(s.driftStart))*s.driftRate)
 }
 
-func (c *wallClock) now() time.Time { return c.at(time.Now()) }
+func (c *wallClock) now() time.Time { return c.timeAt(time.Now()) }
 
 // These are the largest offset and drift rate that a ClockRequest may set.
 const (
-	maxOffset = 100 * 365 * 24 * time.Hour
-	maxDrift  = 10.0
+	maxClockOffset    = 100 * 365 * 24 * time.Hour
+	maxClockDriftRate = 10.0
 )
 
 // ClockRequest sets the offset and drift of a node's wall clock. The zero value restores the clock.
@@ -54,16 +54,16 @@ type ClockRequest struct {
 	Rate     float64 `json:"rate"` // drift: 0.1 runs 10 % fast; must be above -1
 }
 
-// serveFault handles POST /fault/clock.
-func (c *wallClock) serveFault(_ context.Context, in json.RawMessage) (any, error) {
+// handleClockFault handles POST /fault/clock.
+func (c *wallClock) handleClockFault(_ context.Context, in json.RawMessage) (any, error) {
 	var req ClockRequest
 	if err := json.Unmarshal(in, &req); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
 	}
-	if off := time.Duration(req.OffsetNS); off > maxOffset || off < -maxOffset || req.Rate <= -1 ||
-		req.Rate > maxDrift {
+	if off := time.Duration(req.OffsetNS); off > maxClockOffset || off < -maxClockOffset || req.Rate <= -1 ||
+		req.Rate > maxClockDriftRate {
 		return nil, fmt.Errorf("%w: offset_ns must be within ±%d, rate above -1 and up to %v", errBadRequest,
-			int64(maxOffset), maxDrift)
+			int64(maxClockOffset), maxClockDriftRate)
 	}
 	if req == (ClockRequest{}) {
 		c.skew.Store(nil)
@@ -71,12 +71,12 @@ func (c *wallClock) serveFault(_ context.Context, in json.RawMessage) (any, erro
 	}
 	now := time.Now()
 	next := &clockSkew{
-		since: now, offset: time.Duration(req.OffsetNS), requested: time.Duration(req.OffsetNS),
-		rate: req.Rate,
+		driftStart: now, offset: time.Duration(req.OffsetNS), requestedOffset: time.Duration(req.OffsetNS),
+		driftRate: req.Rate,
 	}
 	// When the drift rate changes, the clock keeps the drift accumulated so far.
-	if was := c.skew.Load(); was != nil && was.rate != 0 && req.Rate != 0 {
-		next.offset += was.offsetAt(now) - was.requested
+	if was := c.skew.Load(); was != nil && was.driftRate != 0 && req.Rate != 0 {
+		next.offset += was.offsetAt(now) - was.requestedOffset
 	}
 	c.skew.Store(next)
 	return okReply, nil
@@ -89,9 +89,9 @@ type Clocks struct {
 	BoottimeNS  int64 `json:"boottime_ns"`  // CLOCK_BOOTTIME
 }
 
-// serveReadings handles GET /clock.
-func (c *wallClock) serveReadings(context.Context, json.RawMessage) (any, error) {
-	mono, boot := kernelClocks()
+// handleClockReadings handles GET /clock.
+func (c *wallClock) handleClockReadings(context.Context, json.RawMessage) (any, error) {
+	mono, boot := readKernelClocks()
 	return Clocks{c.now().UnixNano(), mono, boot}, nil
 }
 

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernelClocks reads the clocks that a time namespace may shift.
-func kernelClocks() (monotonic, boottime int64) {
+// readKernelClocks reads the clocks that a time namespace may shift.
+func readKernelClocks() (monotonic, boottime int64) {
 	var m, b unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &m) != nil || unix.ClockGettime(unix.CLOCK_BOOTTIME, &b) != nil {
 		return 0, 0
@@ -15,8 +15,8 @@ func kernelClocks() (monotonic, boottime int64) {
 	return m.Nano(), b.Nano()
 }
 
-// cpuTime returns the CPU time that the process has used.
-func cpuTime() time.Duration {
+// processCPUTime returns the CPU time that the process has used.
+func processCPUTime() time.Duration {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t) // t stays zero if the call fails
 	return time.Duration(t.Nano())

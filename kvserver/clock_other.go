@@ -4,6 +4,6 @@ package kvserver
 
 import "time"
 
-func kernelClocks() (monotonic, boottime int64) { return 0, 0 }
+func readKernelClocks() (monotonic, boottime int64) { return 0, 0 }
 
-func cpuTime() time.Duration { return 0 }
+func processCPUTime() time.Duration { return 0 }

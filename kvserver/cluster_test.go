@@ -30,7 +30,7 @@ var clusterCounter atomic.Uint32
 // A testCluster runs nodes, inside the test process or as processes of their own.
 type testCluster struct {
 	tb        testing.TB
-	conf      []Config
+	configs   []Config
 	nodes     []*testNode
 	procs     []*exec.Cmd                       // used instead of nodes if the nodes run as processes
 	wrapStore func(raft.LogStore) raft.LogStore // if not nil, wraps each node's log store
@@ -38,14 +38,14 @@ type testCluster struct {
 }
 
 type testNode struct {
-	s    *server
+	srv  *server
 	stop context.CancelFunc
 	done chan error
 }
 
 // startCluster starts n nodes in this process and waits for a leader that can serve reads.
 func startCluster(
-	tb testing.TB, n int, tune func(*Config), wrapTransport func(id string, l peerLink) peerLink,
+	tb testing.TB, n int, tune func(*Config), wrapTransport func(id string, l peerTransport) peerTransport,
 ) *testCluster {
 	tb.Helper()
 	return startClusterWithStore(tb, n, tune, wrapTransport, nil)
@@ -53,28 +53,28 @@ func startCluster(
 
 // startClusterWithStore is like startCluster, but wraps each node's log store with store.
 func startClusterWithStore(
-	tb testing.TB, n int, tune func(*Config), wrapTransport func(string, peerLink) peerLink, store func(raft.LogStore) raft.LogStore,
+	tb testing.TB, n int, tune func(*Config), wrapTransport func(string, peerTransport) peerTransport, store func(raft.LogStore) raft.LogStore,
 ) *testCluster {
 	tb.Helper()
-	k := &testCluster{tb: tb, conf: testConfigs(tb, n, tune), nodes: make([]*testNode, n), wrapStore: store}
+	k := &testCluster{tb: tb, configs: newTestConfigs(tb, n, tune), nodes: make([]*testNode, n), wrapStore: store}
 	return k.startAll(wrapTransport)
 }
 
-func (k *testCluster) startAll(wrapTransport func(string, peerLink) peerLink) *testCluster {
+func (k *testCluster) startAll(wrapTransport func(string, peerTransport) peerTransport) *testCluster {
 	k.tb.Helper()
 	k.tb.Cleanup(func() {
 		for i := range k.nodes {
 			k.stop(i)
 		}
 	})
-	for i := range k.conf {
+	for i := range k.configs {
 		k.start(i, wrapTransport)
 	}
-	k.leader()
+	k.waitForLeader()
 	return k
 }
 
-func testConfigs(tb testing.TB, n int, tune func(*Config)) []Config {
+func newTestConfigs(tb testing.TB, n int, tune func(*Config)) []Config {
 	dir := tb.TempDir()
 	net := fmt.Sprintf("127.%d.%d", 64+os.Getpid()%128, clusterCounter.Add(1)%256)
 	var peers []Peer
@@ -99,9 +99,9 @@ func testConfigs(tb testing.TB, n int, tune func(*Config)) []Config {
 	return conf
 }
 
-func (k *testCluster) start(i int, wrapTransport func(id string, l peerLink) peerLink) {
+func (k *testCluster) start(i int, wrapTransport func(id string, l peerTransport) peerTransport) {
 	k.tb.Helper()
-	c, err := k.conf[i].withDefaults()
+	c, err := k.configs[i].withDefaults()
 	if err != nil {
 		k.tb.Fatal(err)
 	}
@@ -110,7 +110,7 @@ func (k *testCluster) start(i int, wrapTransport func(id string, l peerLink) pee
 		hooks.wrapStore = func(s raft.LogStore) raft.LogStore { return delayedLog{s, &k.disks[i]} }
 	}
 	if wrapTransport != nil {
-		hooks.wrapTransport = func(l peerLink) peerLink { return wrapTransport(c.ID, l) }
+		hooks.wrapTransport = func(l peerTransport) peerTransport { return wrapTransport(c.ID, l) }
 	}
 	var logTo io.Writer = io.Discard
 	if os.Getenv("KVSERVER_LOG") != "" {
@@ -121,7 +121,7 @@ func (k *testCluster) start(i int, wrapTransport func(id string, l peerLink) pee
 		k.tb.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	n := &testNode{s: s, stop: stop, done: make(chan error, 1)}
+	n := &testNode{srv: s, stop: stop, done: make(chan error, 1)}
 	go func() { n.done <- s.run(ctx) }()
 	k.nodes[i] = n
 }
@@ -136,17 +136,17 @@ func (k *testCluster) stop(i int) {
 	select {
 	case err := <-n.done:
 		if err != nil {
-			k.tb.Errorf("%s: %v", k.conf[i].ID, err)
+			k.tb.Errorf("%s: %v", k.configs[i].ID, err)
 		}
 	case <-time.After(testTimeout):
-		k.tb.Errorf("%s did not stop", k.conf[i].ID)
+		k.tb.Errorf("%s did not stop", k.configs[i].ID)
 	}
 	k.nodes[i] = nil
 }
 
 // waitForLeader waits until a node that is not listed in except is the leader and can serve reads. It returns that
 // node's index.
-func (k *testCluster) leader(except ...int) int {
+func (k *testCluster) waitForLeader(except ...int) int {
 	k.tb.Helper()
 	skip := map[int]bool{}
 	for _, i := range except {
@@ -155,7 +155,7 @@ func (k *testCluster) leader(except ...int) int {
 	found := -1
 	eventually(k.tb, "a leader", func() bool {
 		for i, n := range k.nodes {
-			if n != nil && !skip[i] && n.s.status().Readable {
+			if n != nil && !skip[i] && n.srv.status().Readable {
 				found = i
 			}
 		}
@@ -164,14 +164,14 @@ func (k *testCluster) leader(except ...int) int {
 	return found
 }
 
-func (k *testCluster) dial(i int) *testClient { return dialClient(k.tb, k.conf[i].Peers[i].Client) }
+func (k *testCluster) dial(i int) *testClient { return dialClient(k.tb, k.configs[i].Peers[i].Client) }
 
-// admin calls the admin endpoint of node i.
-func (k *testCluster) admin(i int, method, path, body string, out any) (status int) {
+// callAdmin calls the admin endpoint of node i.
+func (k *testCluster) callAdmin(i int, method, path, body string, out any) (status int) {
 	k.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	resp, err := k.request(ctx, i, method, path, body)
+	resp, err := k.sendAdminRequest(ctx, i, method, path, body)
 	if err != nil {
 		k.tb.Fatalf("%s %s: %v", method, path, err)
 	}
@@ -182,11 +182,11 @@ func (k *testCluster) admin(i int, method, path, body string, out any) (status i
 	return resp.StatusCode
 }
 
-func (k *testCluster) request(ctx context.Context, i int, method, path, body string) (*http.Response, error) {
+func (k *testCluster) sendAdminRequest(ctx context.Context, i int, method, path, body string) (*http.Response, error) {
 	cl := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", k.conf[i].Admin)
+			return new(net.Dialer).DialContext(ctx, "unix", k.configs[i].Admin)
 		},
 	}}
 	req, err := http.NewRequestWithContext(ctx, method, "http://node"+path, strings.NewReader(body))

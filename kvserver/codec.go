@@ -28,7 +28,7 @@ type codec struct {
 }
 
 var codecs = [...]codec{
-	{codecBinary, entryVersion, appendCommands, decodeCommands},
+	{codecBinary, binaryCodecID, appendCommands, decodeCommands},
 	{"protobuf", 2, encodeProto, decodeProto},
 	{"json", 3, encodeJSON, decodeJSON},
 	{"xml", 4, encodeXML, decodeXML},
@@ -41,8 +41,8 @@ const codecBinary = "binary"
 
 // These constants limit the padding and the unused fields that are added to each command.
 const (
-	maxBloat  = 1 << 20
-	maxFields = 1000
+	maxPaddingBytes = 1 << 20
+	maxUnusedFields = 1000
 )
 
 func codecNames() (names []string) {
@@ -97,8 +97,8 @@ type field struct {
 	Value string `json:"value" xml:",chardata" codec:"value" avro:"value"`
 }
 
-func newExtras(bloat, fields int) *commandExtras {
-	x := &commandExtras{padding: strings.Repeat("x", bloat), size: bloat}
+func newCommandExtras(paddingBytes, fields int) *commandExtras {
+	x := &commandExtras{padding: strings.Repeat("x", paddingBytes), size: paddingBytes}
 	for i := range fields {
 		f := field{fmt.Sprintf("attribute_%d", i+1), fmt.Sprintf("the value of attribute %d", i+1)}
 		x.fields = append(x.fields, f)
@@ -107,28 +107,28 @@ func newExtras(bloat, fields int) *commandExtras {
 	return x
 }
 
-func (x *commandExtras) empty() bool { return x.size == 0 }
+func (x *commandExtras) isEmpty() bool { return x.size == 0 }
 
 // An entryEncoder is a codec together with the padding and unused fields that it adds to each command.
 type entryEncoder struct {
-	codec         *codec
-	bloat, fields int
-	extras        *commandExtras
-	labels        context.Context // carries the pprof labels for CPU profiles
+	codec                         *codec
+	paddingBytes, numUnusedFields int
+	extras                        *commandExtras
+	labels                        context.Context // carries the pprof labels for CPU profiles
 }
 
 // newEntryEncoder returns an encoder for the named codec, or an error if the codec is unknown or a limit is exceeded.
-func newEntryEncoder(name string, bloat, fields int) (*entryEncoder, error) {
+func newEntryEncoder(name string, paddingBytes, fields int) (*entryEncoder, error) {
 	c, err := codecByName(cmp.Or(name, codecBinary))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("codec: %w", err)
-	case bloat < 0 || bloat > maxBloat:
-		return nil, fmt.Errorf("codec_bloat: %d is not in 0..%d", bloat, maxBloat)
-	case fields < 0 || fields > maxFields:
-		return nil, fmt.Errorf("codec_fields: %d is not in 0..%d", fields, maxFields)
+	case paddingBytes < 0 || paddingBytes > maxPaddingBytes:
+		return nil, fmt.Errorf("codec_bloat: %d is not in 0..%d", paddingBytes, maxPaddingBytes)
+	case fields < 0 || fields > maxUnusedFields:
+		return nil, fmt.Errorf("codec_fields: %d is not in 0..%d", fields, maxUnusedFields)
 	}
-	return &entryEncoder{c, bloat, fields, newExtras(bloat, fields), profileLabels("encode", c.name)}, nil
+	return &entryEncoder{c, paddingBytes, fields, newCommandExtras(paddingBytes, fields), newProfileLabels("encode", c.name)}, nil
 }
 
 // sizeEstimate returns an upper bound of a command's size in an entry, not counting the codec's own overhead.
@@ -144,15 +144,15 @@ func (c *entryEncoder) encode(ops []op, size int) ([]byte, error) {
 	return b, nil
 }
 
-// profileLabels returns a context with the pprof labels that identify encoding or decoding in CPU profiles.
-func profileLabels(stage, codec string) context.Context {
+// newProfileLabels returns a context with the pprof labels that identify encoding or decoding in CPU profiles.
+func newProfileLabels(stage, codec string) context.Context {
 	return pprof.WithLabels(context.Background(), pprof.Labels("stage", stage, "codec", codec))
 }
 
 // decodeLabels holds the pprof labels for decoding, indexed by codec id.
 var decodeLabels = func() (all [len(codecs) + 1]context.Context) {
 	for i := range codecs {
-		all[codecs[i].id] = profileLabels("decode", codecs[i].name)
+		all[codecs[i].id] = newProfileLabels("decode", codecs[i].name)
 	}
 	return all
 }()
@@ -165,7 +165,7 @@ type codecState struct {
 	mu    sync.Mutex   // serializes changes of the encoders and guards fault
 	fault CodecRequest // the active codec fault; zero if there is none
 
-	encoded, decoded codingMeter
+	encodeStats, decodeStats codecStats
 }
 
 func newCodecState(c Config) (*codecState, error) {
@@ -185,7 +185,7 @@ func (s *codecState) encode(c *entryEncoder, ops []op, size int) (entry []byte, 
 	pprof.SetGoroutineLabels(c.labels)
 	entry, err = c.encode(ops, size)
 	pprof.SetGoroutineLabels(context.Background())
-	s.encoded.record(time.Since(start), len(ops), len(entry))
+	s.encodeStats.record(time.Since(start), len(ops), len(entry))
 	return entry, err
 }
 
@@ -199,28 +199,28 @@ func (s *codecState) decode(entry []byte, ops []op) ([]op, error) {
 	}
 	ops, err := decodeEntry(entry, ops)
 	if err == nil {
-		s.decoded.record(time.Since(start), len(ops)-had, len(entry))
+		s.decodeStats.record(time.Since(start), len(ops)-had, len(entry))
 	}
 	return ops, err
 }
 
 // codecStats accumulates the cost of encoding or of decoding log entries. Each entry is one latency sample.
-type codingMeter struct {
+type codecStats struct {
 	latency         histogram
 	commands, bytes atomic.Uint64
 }
 
-func (m *codingMeter) record(took time.Duration, commands, bytes int) {
+func (m *codecStats) record(took time.Duration, commands, bytes int) {
 	m.latency.record(took)
 	m.commands.Add(uint64(commands))
 	m.bytes.Add(uint64(bytes))
 }
 
-func (m *codingMeter) summary() Coding {
+func (m *codecStats) summary() Coding {
 	return Coding{m.latency.summary(), m.commands.Load(), m.bytes.Load()}
 }
 
 func (s *codecState) summary() Codec {
 	active := s.active.Load()
-	return Codec{active.codec.name, active.bloat, active.fields, s.encoded.summary(), s.decoded.summary()}
+	return Codec{active.codec.name, active.paddingBytes, active.numUnusedFields, s.encodeStats.summary(), s.decodeStats.summary()}
 }

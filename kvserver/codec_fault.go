@@ -32,7 +32,7 @@ func (s *codecState) setFault(r CodecRequest) error {
 func (s *codecState) updateActive() error {
 	own := s.configured.Load()
 	r := s.fault
-	c, err := newEntryEncoder(cmp.Or(r.Codec, own.codec.name), own.bloat+r.BloatBytes, own.fields+r.Fields)
+	c, err := newEntryEncoder(cmp.Or(r.Codec, own.codec.name), own.paddingBytes+r.BloatBytes, own.numUnusedFields+r.Fields)
 	if err != nil {
 		return fmt.Errorf("%w: %v", errBadRequest, err)
 	}
@@ -40,7 +40,7 @@ func (s *codecState) updateActive() error {
 	return nil
 }
 
-func (s *server) codecFault(_ context.Context, in json.RawMessage) (any, error) {
+func (s *server) handleCodecFault(_ context.Context, in json.RawMessage) (any, error) {
 	var r CodecRequest
 	if err := json.Unmarshal(in, &r); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)

@@ -37,7 +37,7 @@ type onceForm struct {
 }
 
 // opKindNames are the names of commands in encoded entries. They are stored on disk and must never change.
-var opKindNames = [opEnd]string{
+var opKindNames = [opKindLimit]string{
 	opSet: "set", opSetNX: "setnx", opSetXX: "setxx", opDel: "del", opAppend: "append", opCAS: "cas", opMSet: "mset",
 	opSession: "session", opGet: "get", opMGet: "mget", opExists: "exists", opStrlen: "strlen", opDBSize: "dbsize",
 }
@@ -125,17 +125,17 @@ func decodeGob(b []byte, ops []op) ([]op, error) {
 	return f.appendOps(ops)
 }
 
-var msgpack = &msgcodec.MsgpackHandle{WriteExt: true} // WriteExt distinguishes bytes from strings
+var msgpackHandle = &msgcodec.MsgpackHandle{WriteExt: true} // WriteExt distinguishes bytes from strings
 
 func encodeMsgpack(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	var out []byte
-	err := msgcodec.NewEncoderBytes(&out, msgpack).Encode(newEntryForm(ops, x))
+	err := msgcodec.NewEncoderBytes(&out, msgpackHandle).Encode(newEntryForm(ops, x))
 	return append(b, out...), err
 }
 
 func decodeMsgpack(b []byte, ops []op) ([]op, error) {
 	var f entryForm
-	d := msgcodec.NewDecoderBytes(b, msgpack)
+	d := msgcodec.NewDecoderBytes(b, msgpackHandle)
 	if err := d.Decode(&f); err != nil {
 		return nil, err
 	}

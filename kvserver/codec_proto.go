@@ -35,7 +35,7 @@ func decodeProto(b []byte, ops []op) ([]op, error) {
 	}
 	for _, c := range e.Commands {
 		o := op{kind: opKind(c.Kind), args: c.Args, session: c.Session, seq: c.Seq}
-		if c.Kind >= uint32(opEnd) || !o.kind.acceptsArgCount(len(o.args)) {
+		if c.Kind >= uint32(opKindLimit) || !o.kind.acceptsArgCount(len(o.args)) {
 			return nil, fmt.Errorf("command kind %d with %d arguments is unknown", c.Kind, len(o.args))
 		}
 		ops = append(ops, o)

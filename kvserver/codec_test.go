@@ -10,24 +10,24 @@ import (
 )
 
 func FuzzSnapshot(f *testing.F) {
-	f.Add(snapshotOf(f, newFSM(Config{})))
-	f.Add(snapshotOf(f, filledFSM(20)))
+	f.Add(encodeSnapshot(f, newFSM(Config{})))
+	f.Add(encodeSnapshot(f, newFilledFSM(20)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		a := newFSM(Config{})
 		if err := a.Restore(io.NopCloser(bytes.NewReader(b))); err != nil {
 			return
 		}
 		c := newFSM(Config{})
-		if err := c.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, a)))); err != nil {
+		if err := c.Restore(io.NopCloser(bytes.NewReader(encodeSnapshot(t, a)))); err != nil {
 			t.Fatalf("what was restored does not restore again: %v", err)
 		}
-		if a.view().hash() != c.view().hash() || a.applied != c.applied {
+		if a.newView().hash() != c.newView().hash() || a.appliedIndex != c.appliedIndex {
 			t.Fatal("state differs after a round trip")
 		}
 	})
 }
 
-func filledFSM(n int) *fsm {
+func newFilledFSM(n int) *fsm {
 	f := newFSM(Config{})
 	f.sessions.open("s")
 	for i := range n {
@@ -35,13 +35,13 @@ func filledFSM(n int) *fsm {
 		f.apply(&op{kind: opSet, args: [][]byte{key, bytes.Repeat([]byte{byte(i)}, i)}})
 		f.apply(&op{kind: opCAS, args: [][]byte{key, key, key}, session: []byte("s"), seq: uint64(i + 1)})
 	}
-	f.applied = uint64(n)
+	f.appliedIndex = uint64(n)
 	return f
 }
 
-func snapshotOf(tb testing.TB, f *fsm) []byte {
+func encodeSnapshot(tb testing.TB, f *fsm) []byte {
 	var b bytes.Buffer
-	v := f.view()
+	v := f.newView()
 	defer v.release()
 	if err := v.write(&b); err != nil {
 		tb.Fatal(err)
@@ -49,23 +49,23 @@ func snapshotOf(tb testing.TB, f *fsm) []byte {
 	return b.Bytes()
 }
 
-func TestSnapshotRoundTrip(t *testing.T) {
-	f := filledFSM(300)
-	b := snapshotOf(t, f)
-	g := filledFSM(7) // Restore must discard this state
+func TestRestoredSnapshotEqualsOriginalState(t *testing.T) {
+	f := newFilledFSM(300)
+	b := encodeSnapshot(t, f)
+	g := newFilledFSM(7) // Restore must discard this state
 	if err := g.Restore(io.NopCloser(bytes.NewReader(b))); err != nil {
 		t.Fatal(err)
 	}
-	if f.view().hash() != g.view().hash() || g.applied != 300 || g.keys.Size() != 300 {
-		t.Errorf("restored state differs: applied %d, %d keys", g.applied, g.keys)
+	if f.newView().hash() != g.newView().hash() || g.appliedIndex != 300 || g.keys.Size() != 300 {
+		t.Errorf("restored state differs: applied %d, %d keys", g.appliedIndex, g.keys)
 	}
 }
 
-func TestRestoreOfDamagedSnapshotKeepsState(t *testing.T) {
+func TestRestoringCorruptSnapshotFailsAndKeepsState(t *testing.T) {
 	t.Parallel()
-	b := snapshotOf(t, filledFSM(16))
-	f := filledFSM(3)
-	want := f.view().hash()
+	b := encodeSnapshot(t, newFilledFSM(16))
+	f := newFilledFSM(3)
+	want := f.newView().hash()
 	for i := range b {
 		bad := bytes.Clone(b)
 		bad[i] ^= 0x40
@@ -76,14 +76,14 @@ func TestRestoreOfDamagedSnapshotKeepsState(t *testing.T) {
 			t.Fatalf("a snapshot of %d bytes of %d was restored", i, len(b))
 		}
 	}
-	if f.view().hash() != want || f.keys.Size() != 3 {
+	if f.newView().hash() != want || f.keys.Size() != 3 {
 		t.Error("a refused snapshot changed the state")
 	}
 }
 
-func TestViewIsUnaffectedByLaterWrites(t *testing.T) {
-	f := filledFSM(500)
-	v := f.view()
+func TestStateSnapshotIsUnaffectedByLaterWrites(t *testing.T) {
+	f := newFilledFSM(500)
+	v := f.newView()
 	want := v.hash()
 	for i := range 500 {
 		f.apply(&op{kind: opSet, args: [][]byte{fmt.Append(nil, "k", i), []byte("changed")}})
@@ -108,14 +108,14 @@ func TestLeastRecentlyUsedSessionIsEvicted(t *testing.T) {
 			t.Errorf("session %s is known: %v, want %v", id, got, known)
 		}
 	}
-	if n := f.sessions.order.Len(); n != maxSessions || n != len(f.sessions.byID) {
+	if n := f.sessions.lruOrder.Len(); n != maxSessions || n != len(f.sessions.byID) {
 		t.Errorf("%d sessions, want %d", n, maxSessions)
 	}
 }
 
-// TestResultsOfSessionsAreBounded fills sessions with failed CAS commands, each of which has the whole current value as
+// TestStoredSessionResultsStayWithinSizeLimit fills sessions with failed CAS commands, each of which has the whole current value as
 // its result.
-func TestResultsOfSessionsAreBounded(t *testing.T) {
+func TestStoredSessionResultsStayWithinSizeLimit(t *testing.T) {
 	f := newFSM(Config{})
 	key, value := []byte("k"), make([]byte, maxValueBytes)
 	f.apply(&op{kind: opSet, args: [][]byte{key, value}})
@@ -136,11 +136,11 @@ func TestResultsOfSessionsAreBounded(t *testing.T) {
 	}
 }
 
-func TestHistogramBuckets(t *testing.T) {
+func TestHistogramPicksCorrectBucketsAndApproximatesQuantiles(t *testing.T) {
 	for _, v := range []uint64{0, 1, 7, 8, 9, 15, 16, 17, 31, 32, 1000, 123456789, math.MaxInt64} {
 		i := bucketOf(v)
-		if top := bucketTop(i); int64(v) > top || (i > 0 && int64(v) <= bucketTop(i-1)) {
-			t.Errorf("%d is in bucket %d, which ends at %d and begins after %d", v, i, top, bucketTop(max(i-1, 0)))
+		if top := bucketMaxValue(i); int64(v) > top || (i > 0 && int64(v) <= bucketMaxValue(i-1)) {
+			t.Errorf("%d is in bucket %d, which ends at %d and begins after %d", v, i, top, bucketMaxValue(max(i-1, 0)))
 		}
 	}
 	var h histogram

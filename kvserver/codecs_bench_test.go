@@ -11,20 +11,20 @@ import (
 
 // These constants set the number and length of the time slices in which each codec is measured.
 const (
-	codecSlices      = 4 // time slices per codec
-	codecWarmup      = 100 * time.Millisecond
-	codecSliceLength = 400 * time.Millisecond
+	timeSlicesPerCodec = 4 // time slices per codec
+	codecWarmup        = 100 * time.Millisecond
+	codecSliceLength   = 400 * time.Millisecond
 )
 
 // BenchmarkPutCodecs compares the throughput and latency of the codecs in alternating time slices of one run: 100
 // clients, three nodes as processes, wal, 256-byte values. It runs once with plain commands, and once with 4 KiB of
 // padding and 20 fields in each command.
 func BenchmarkPutCodecs(b *testing.B) {
-	b.Run("plain", func(b *testing.B) { comparePuts(b, 0, 0) })
-	b.Run("fat", func(b *testing.B) { comparePuts(b, 4<<10, 20) })
+	b.Run("plain", func(b *testing.B) { comparePutsAcrossCodecs(b, 0, 0) })
+	b.Run("fat", func(b *testing.B) { comparePutsAcrossCodecs(b, 4<<10, 20) })
 }
 
-func comparePuts(b *testing.B, bloat, fields int) {
+func comparePutsAcrossCodecs(b *testing.B, bloat, fields int) {
 	value := strings.Repeat("v", benchValueBytes)
 	command := func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }
 	type sum struct {
@@ -39,7 +39,7 @@ func comparePuts(b *testing.B, bloat, fields int) {
 			func(c *Config) { c.Codec, c.CodecBloat, c.CodecFields = codecs[i].name, bloat, fields })
 		clusters[i], conns[i] = k, k.dialLeader(b, benchConns)
 	}
-	for slice := range codecSlices {
+	for slice := range timeSlicesPerCodec {
 		for i := range codecs {
 			if slice%2 == 1 { // reverse the order, so that drift in the host's speed affects all codecs equally
 				i = len(codecs) - 1 - i
@@ -55,13 +55,13 @@ func comparePuts(b *testing.B, bloat, fields int) {
 			}
 			s.ops += got.Ops
 			s.took += time.Duration(float64(got.Ops) / got.PerSecond() * 1e9)
-			s.p50 += got.Quantile(0.5).Seconds() * 1e3 / codecSlices
-			s.p99 += got.Quantile(0.99).Seconds() * 1e3 / codecSlices
+			s.p50 += got.Quantile(0.5).Seconds() * 1e3 / timeSlicesPerCodec
+			s.p99 += got.Quantile(0.99).Seconds() * 1e3 / timeSlicesPerCodec
 		}
 	}
 	for i, s := range sums {
 		var m Metrics
-		clusters[i].admin(clusters[i].leaderProcess(), "GET", "/metrics", "", &m)
+		clusters[i].callAdmin(clusters[i].waitForLeaderProcess(), "GET", "/metrics", "", &m)
 		b.Run(codecs[i].name, func(b *testing.B) {
 			for b.Loop() { // the loop is empty, because this sub-benchmark only reports the measurement from above
 			}

@@ -24,7 +24,7 @@ var updateGolden = flag.Bool("update", false, "write testdata anew")
 
 // opCmpOptions makes cmp.Diff compare commands. A nil argument equals an empty one, but a nil session differs from an
 // empty one.
-var sameOps = cmp.Options{cmpopts.EquateEmpty(), cmp.Comparer(func(a, b op) bool {
+var opCmpOptions = cmp.Options{cmpopts.EquateEmpty(), cmp.Comparer(func(a, b op) bool {
 	return a.kind == b.kind && slices.EqualFunc(a.args, b.args, bytes.Equal) && a.seq == b.seq &&
 		(a.session == nil) == (b.session == nil) && bytes.Equal(a.session, b.session)
 })}
@@ -61,7 +61,7 @@ func sampleOps() []op {
 	}
 }
 
-func TestCodecsRoundTrip(t *testing.T) {
+func TestEveryCodecDecodesWhatItEncodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -86,7 +86,7 @@ func TestCodecsRoundTrip(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if diff := cmp.Diff(append(before, tt.ops...), got, sameOps); diff != "" {
+				if diff := cmp.Diff(append(before, tt.ops...), got, opCmpOptions); diff != "" {
 					t.Errorf("round trip (-want +got):\n%s", diff)
 				}
 				if minBytes := len(tt.ops) * tt.bloat; len(b) < minBytes {
@@ -100,9 +100,9 @@ func TestCodecsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestEntriesOnDisksStayReadable checks every codec against entries that earlier versions wrote. An encoding may change
+// TestLogEntriesFromEarlierVersionsStillDecode checks every codec against entries that earlier versions wrote. An encoding may change
 // only in ways that those versions can read. If it does change, add to the golden file and keep the old entries.
-func TestEntriesOnDisksStayReadable(t *testing.T) {
+func TestLogEntriesFromEarlierVersionsStillDecode(t *testing.T) {
 	const path = "testdata/entries.golden"
 	golden := []op{makeOp(opSet, "key1", "value1"), {kind: opAppend, args: [][]byte{[]byte("k"), {0, 255}}, session: []byte("s"), seq: 7}, makeOp(opDel, "a", "b")}
 	if *updateGolden {
@@ -134,7 +134,7 @@ func TestEntriesOnDisksStayReadable(t *testing.T) {
 		got, err := decodeEntry([]byte(entry), nil)
 		if err != nil {
 			t.Errorf("%s, %d fields: %v", parts[0], n, err)
-		} else if diff := cmp.Diff(golden, got, sameOps); diff != "" {
+		} else if diff := cmp.Diff(golden, got, opCmpOptions); diff != "" {
 			t.Errorf("%s, %d fields (-want +got):\n%s", parts[0], n, diff)
 		}
 		// gob is exempt from this comparison, because its type ids depend on the order of first use.
@@ -149,7 +149,7 @@ func TestEntriesOnDisksStayReadable(t *testing.T) {
 	}
 }
 
-func TestDecodeEntryErrors(t *testing.T) {
+func TestDecodeEntryRejectsMalformedLogEntries(t *testing.T) {
 	for _, tt := range []struct {
 		name, entry, want string
 	}{
@@ -171,9 +171,9 @@ func TestDecodeEntryErrors(t *testing.T) {
 	}
 }
 
-// TestDecodingDamagedEntriesUsesBoundedMemory truncates and corrupts entries of every codec at many offsets. Decoding
+// TestDecodingCorruptLogEntriesUsesBoundedMemory truncates and corrupts entries of every codec at many offsets. Decoding
 // must not panic, and must stay within a memory limit that does not depend on the lengths that an entry claims.
-func TestDecodingDamagedEntriesUsesBoundedMemory(t *testing.T) {
+func TestDecodingCorruptLogEntriesUsesBoundedMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -221,13 +221,13 @@ func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 	}, nil)
 	wrote := 0
 	write := func() {
-		c := k.dial(k.leader())
+		c := k.dial(k.waitForLeader())
 		for range 20 {
 			eventually(t, "leader that writes", func() bool {
 				if c.do("SET", fmt.Sprint("k", wrote), fmt.Sprint("v", wrote)) == "OK" {
 					return true
 				}
-				c = k.dial(k.leader()) // on a busy host another node may be elected meanwhile
+				c = k.dial(k.waitForLeader()) // on a busy host another node may be elected meanwhile
 				return false
 			})
 			wrote++
@@ -248,27 +248,27 @@ func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 	}
 	for i := range k.nodes {
 		var m Metrics
-		eventually(t, k.conf[i].ID+" that leads", func() bool {
-			if lead := k.leader(); lead != i { // on a busy host another node may be elected right after a transfer
+		eventually(t, k.configs[i].ID+" that leads", func() bool {
+			if lead := k.waitForLeader(); lead != i { // on a busy host another node may be elected right after a transfer
 				var out any
-				k.admin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.conf[i].ID), &out)
+				k.callAdmin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.configs[i].ID), &out)
 			}
-			if !k.nodes[i].s.status().Readable {
+			if !k.nodes[i].srv.status().Readable {
 				return false
 			}
 			write()
-			k.admin(i, "GET", "/metrics", "", &m)
+			k.callAdmin(i, "GET", "/metrics", "", &m)
 			return m.Codec.Encode.Commands >= 20 // the count is lower if the node lost its leadership during the writes
 		})
-		if m.Codec.Name != k.conf[i].Codec || m.Codec.Encode.Commands < 20 ||
+		if m.Codec.Name != k.configs[i].Codec || m.Codec.Encode.Commands < 20 ||
 			m.Codec.Decode.Commands < m.Codec.Encode.Commands || m.Codec.Decode.Bytes == 0 {
-			t.Errorf("%s's account: %+v", k.conf[i].ID, m.Codec)
+			t.Errorf("%s's account: %+v", k.configs[i].ID, m.Codec)
 		}
 	}
 	check()
 	for i := range k.nodes {
 		k.stop(i)
-		k.conf[i].Codec, k.conf[i].CodecBloat = codecs[3+i].name, 0
+		k.configs[i].Codec, k.configs[i].CodecBloat = codecs[3+i].name, 0
 	}
 	for i := range k.nodes {
 		k.start(i, nil)
@@ -277,7 +277,7 @@ func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 	check()
 }
 
-func TestPaddingCountsTowardMaxBatchBytes(t *testing.T) {
+func TestCommandPaddingCountsTowardBatchSizeLimit(t *testing.T) {
 	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) {
 		c.Codec, c.CodecBloat, c.MaxBatchBytes = "json", 64<<10, 256<<10
@@ -289,21 +289,21 @@ func TestPaddingCountsTowardMaxBatchBytes(t *testing.T) {
 	}
 	c.pipeline(all...)
 	var m Metrics
-	k.admin(0, "GET", "/metrics", "", &m)
+	k.callAdmin(0, "GET", "/metrics", "", &m)
 	if m.EntryCommands != 64 || m.Entries < 16 {
 		t.Errorf("%d commands of 64 KiB in %d entries of 256 KiB", m.EntryCommands, m.Entries)
 	}
 }
 
-// TestEncodingSetsProfileLabels checks the pprof labels of a goroutine while it encodes. CPU profiles use the same
+// TestEncodingLogEntrySetsPprofLabels checks the pprof labels of a goroutine while it encodes. CPU profiles use the same
 // labels.
-func TestEncodingSetsProfileLabels(t *testing.T) {
+func TestEncodingLogEntrySetsPprofLabels(t *testing.T) {
 	var seen strings.Builder
 	spy := &codec{name: "look", encode: func(b []byte, _ []op, _ *commandExtras) ([]byte, error) {
 		return b, pprof.Lookup("goroutine").WriteTo(&seen, 1)
 	}}
 	s := &codecState{}
-	if _, err := s.encode(&entryEncoder{codec: spy, extras: &commandExtras{}, labels: profileLabels("encode", spy.name)}, nil, 0); err != nil {
+	if _, err := s.encode(&entryEncoder{codec: spy, extras: &commandExtras{}, labels: newProfileLabels("encode", spy.name)}, nil, 0); err != nil {
 		t.Fatal(err)
 	}
 	const labels = `{"codec":"look", "stage":"encode"}`
@@ -355,7 +355,7 @@ func reportPerCommand(b *testing.B, n, bytes int) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/command")
 }
 
-func fuzzSeeds(f *testing.F) {
+func addEntryFuzzSeeds(f *testing.F) {
 	for _, name := range codecNames() {
 		f.Add(encodeWithCodec(f, name, nil, 0, 0))
 		f.Add(encodeWithCodec(f, name, sampleOps(), 0, 0))
@@ -366,7 +366,7 @@ func fuzzSeeds(f *testing.F) {
 // FuzzEntry decodes arbitrary bytes as an entry. An entry that decodes must be safe to apply, and must survive a round
 // trip through every codec.
 func FuzzEntry(f *testing.F) {
-	fuzzSeeds(f)
+	addEntryFuzzSeeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		ops, err := decodeEntry(b, nil)
 		if err != nil {
@@ -377,7 +377,7 @@ func FuzzEntry(f *testing.F) {
 			if err != nil {
 				t.Fatalf("what was decoded does not decode again as %s: %v", name, err)
 			}
-			if diff := cmp.Diff(ops, again, sameOps); diff != "" {
+			if diff := cmp.Diff(ops, again, opCmpOptions); diff != "" {
 				t.Fatalf("round trip through %s (-first +second):\n%s", name, diff)
 			}
 		}
@@ -385,14 +385,14 @@ func FuzzEntry(f *testing.F) {
 	})
 }
 
-// TestCodecFaultChangesEntriesInEveryLog switches the leader's codec and back, and checks the new entries in every
+// TestCodecFaultChangesLogEncodingOnEveryNode switches the leader's codec and back, and checks the new entries in every
 // node's log files.
-func TestCodecFaultChangesEntriesInEveryLog(t *testing.T) {
+func TestCodecFaultChangesLogEncodingOnEveryNode(t *testing.T) {
 	k := startCluster(t, 3, func(c *Config) { c.CodecFields = 1 }, nil)
-	lead := k.leader()
+	lead := k.waitForLeader()
 	c := k.dial(lead)
-	tails := make([]*LogTail, len(k.conf))
-	for i, conf := range k.conf {
+	tails := make([]*LogTail, len(k.configs))
+	for i, conf := range k.configs {
 		tails[i] = TailLog(conf.Dir)
 	}
 	for i, tt := range []struct {
@@ -400,7 +400,7 @@ func TestCodecFaultChangesEntriesInEveryLog(t *testing.T) {
 		bloat, fields  int
 	}{{`{"codec":"xml","bloat_bytes":1000}`, "xml", 1000, 1}, {`{"fields":3}`, "binary", 0, 4}, {`{}`, "binary", 0, 1}} {
 		var out any
-		if status := k.admin(lead, "POST", "/fault/codec", tt.request, &out); status != 200 {
+		if status := k.callAdmin(lead, "POST", "/fault/codec", tt.request, &out); status != 200 {
 			t.Fatalf("%s: %d %v", tt.request, status, out)
 		}
 		var last []byte
@@ -408,7 +408,7 @@ func TestCodecFaultChangesEntriesInEveryLog(t *testing.T) {
 			c.mustReply("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", n))
 		}
 		for n, tail := range tails {
-			eventually(t, "the last write in "+k.conf[n].ID+"'s log", func() bool {
+			eventually(t, "the last write in "+k.configs[n].ID+"'s log", func() bool {
 				err := tail.Next(func(entry []byte) { last = bytes.Clone(entry) })
 				if err != nil {
 					t.Fatal(err)
@@ -422,25 +422,25 @@ func TestCodecFaultChangesEntriesInEveryLog(t *testing.T) {
 				t.Fatal(err)
 			}
 			if want, err := e.As(tt.codec, tt.bloat, tt.fields); err != nil || e.Codec != tt.codec || e.Bytes != want {
-				t.Errorf("%s in %s's log: %s of %d bytes, want %s of %d (%v)", tt.request, k.conf[n].ID, e.Codec,
+				t.Errorf("%s in %s's log: %s of %d bytes, want %s of %d (%v)", tt.request, k.configs[n].ID, e.Codec,
 					e.Bytes, tt.codec, want, err)
 			}
 		}
 	}
 	for _, bad := range []string{`{"codec":"yaml"}`, `{"bloat_bytes":-1}`, `{"fields":1000}`, `[]`} {
 		var out map[string]string
-		if status := k.admin(lead, "POST", "/fault/codec", bad, &out); status != 400 {
+		if status := k.callAdmin(lead, "POST", "/fault/codec", bad, &out); status != 400 {
 			t.Errorf("%s: %d %v, want 400", bad, status, out)
 		}
 	}
 }
 
 // TestLogTailReturnsEveryLogEntryExactlyOnce follows a log that grows over several WAL segments.
-func TestLogTailSeesEveryEntryOnce(t *testing.T) {
+func TestLogTailReturnsEveryLogEntryExactlyOnce(t *testing.T) {
 	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) { c.SegmentBytes = 1 << 20 }, nil)
 	c := k.dial(0)
-	tail := TailLog(k.conf[0].Dir)
+	tail := TailLog(k.configs[0].Dir)
 	value := strings.Repeat("v", 100<<10)
 	seen := map[string]int{}
 	for i := range 40 {

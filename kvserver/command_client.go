@@ -11,9 +11,9 @@ import (
 )
 
 // A clientIdentity holds the name, library and protocol version that a client has declared. [frontEnd.mu] guards it.
-type identity struct {
-	name, lib, version string
-	resp3              bool
+type clientIdentity struct {
+	name, libName, libVersion string
+	resp3                     bool
 }
 
 // replyNoSuchUser is the error that Redis returns for an unknown user (see acl.c in its source).
@@ -74,7 +74,7 @@ func helloCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 		}
 	}
 	w.Version3 = resp3
-	f.withIdentity(cl, func(me *identity) {
+	f.withIdentity(cl, func(me *clientIdentity) {
 		me.resp3 = resp3
 		if name != nil {
 			me.name = string(name)
@@ -96,8 +96,8 @@ func helloCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 // resetCommand answers RESET, which returns the connection to its initial state.
 func resetCommand(f *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
 	w.Version3 = false
-	cl.staleReads = false
-	f.withIdentity(cl, func(me *identity) {
+	cl.allowStaleReads = false
+	f.withIdentity(cl, func(me *clientIdentity) {
 		me.name = ""
 		me.resp3 = false
 	})
@@ -105,10 +105,10 @@ func resetCommand(f *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
 }
 
 // withIdentity calls change with the connection's identity while holding f.mu.
-func (f *frontEnd) withIdentity(cl *client, change func(*identity)) {
+func (f *frontEnd) withIdentity(cl *client, change func(*clientIdentity)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	change(&cl.identity)
+	change(&cl.clientIdentity)
 }
 
 // isValidClientName reports whether Redis would accept name as the name of a client or a library.
@@ -126,7 +126,7 @@ func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 		w.Number(cl.id)
 	case equalsAnyFold(sub, "getname") && len(rest) == 0:
 		var name string
-		f.withIdentity(cl, func(me *identity) { name = me.name })
+		f.withIdentity(cl, func(me *clientIdentity) { name = me.name })
 		if name == "" {
 			w.Null()
 		} else {
@@ -137,10 +137,10 @@ func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 			w.Fail(replyBadClientName)
 			return
 		}
-		f.withIdentity(cl, func(me *identity) { me.name = string(rest[0]) })
+		f.withIdentity(cl, func(me *clientIdentity) { me.name = string(rest[0]) })
 		w.Word("OK")
 	case equalsAnyFold(sub, "setinfo") && len(rest) == 2:
-		f.setInfo(w, cl, rest[0], rest[1])
+		f.clientSetInfo(w, cl, rest[0], rest[1])
 	case equalsAnyFold(sub, "info") && len(rest) == 0:
 		w.Text(f.describeClients(cl))
 	case equalsAnyFold(sub, "list") && len(rest) == 0:
@@ -151,7 +151,7 @@ func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 	case equalsAnyFold(sub, "no-evict", "no-touch") && len(rest) == 1:
 		w.Fail("ERR syntax error")
 	case equalsAnyFold(sub, "tracking") && len(rest) > 0:
-		clientTracking(w, rest)
+		handleClientTracking(w, rest)
 	case equalsAnyFold(sub, "caching"):
 		w.Fail("ERR CLIENT CACHING is not supported: clients are not told when a value changes, so they must not keep it")
 	case equalsAnyFold(sub, "id", "getname", "setname", "setinfo", "info", "list", "no-evict", "no-touch", "tracking"):
@@ -161,10 +161,10 @@ func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 	}
 }
 
-// clientTracking answers CLIENT TRACKING. It accepts ON only with OPTIN, because then nothing is tracked before CLIENT
+// handleClientTracking answers CLIENT TRACKING. It accepts ON only with OPTIN, because then nothing is tracked before CLIENT
 // CACHING YES, which is refused. Without OPTIN the client would at once rely on invalidation messages, which kvserver
 // does not send.
-func clientTracking(w *resp.Writer, options [][]byte) {
+func handleClientTracking(w *resp.Writer, options [][]byte) {
 	optin := len(options) > 1 &&
 		!slices.ContainsFunc(options[1:], func(o []byte) bool { return !equalsAnyFold(o, "optin", "noloop") }) &&
 		slices.ContainsFunc(options[1:], func(o []byte) bool { return equalsAnyFold(o, "optin") })
@@ -179,7 +179,7 @@ func clientTracking(w *resp.Writer, options [][]byte) {
 }
 
 // clientSetInfo answers CLIENT SETINFO, which sets the name or the version of the client's library.
-func (f *frontEnd) setInfo(w *resp.Writer, cl *client, what, value []byte) {
+func (f *frontEnd) clientSetInfo(w *resp.Writer, cl *client, what, value []byte) {
 	switch {
 	case !equalsAnyFold(what, "lib-name", "lib-ver"):
 		w.Fail(fmt.Sprintf("ERR Unrecognized option '%.128s'", what))
@@ -187,11 +187,11 @@ func (f *frontEnd) setInfo(w *resp.Writer, cl *client, what, value []byte) {
 		w.Fail(fmt.Sprintf("ERR %s cannot contain spaces, newlines or special characters.",
 			strings.ToLower(string(what))))
 	default:
-		f.withIdentity(cl, func(me *identity) {
+		f.withIdentity(cl, func(me *clientIdentity) {
 			if equalsAnyFold(what, "lib-name") {
-				me.lib = string(value)
+				me.libName = string(value)
 			} else {
-				me.version = string(value)
+				me.libVersion = string(value)
 			}
 		})
 		w.Word("OK")
@@ -211,14 +211,14 @@ func (f *frontEnd) describeClients(clients ...*client) string {
 	}
 	var b strings.Builder
 	for _, cl := range clients {
-		me := &cl.identity
+		me := &cl.clientIdentity
 		version := 2
 		if me.resp3 {
 			version = 3
 		}
 		fmt.Fprintf(&b, "id=%d addr=%s laddr=%s name=%s age=%d flags=N db=0 sub=0 psub=0 user=default resp=%d lib-name=%s lib-ver=%s\n",
 			cl.id, cl.conn.RemoteAddr(), cl.conn.LocalAddr(), me.name, int(time.Since(cl.connectedAt).Seconds()),
-			version, me.lib, me.version)
+			version, me.libName, me.libVersion)
 	}
 	return b.String()
 }
@@ -232,7 +232,7 @@ func quitCommand(_ *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
 // local reads; a Redis Cluster client sends it to read from a replica.
 func staleReadsCommand(allow bool) func(*frontEnd, *resp.Writer, *client, [][]byte) {
 	return func(_ *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
-		cl.staleReads = allow
+		cl.allowStaleReads = allow
 		w.Word("OK")
 	}
 }

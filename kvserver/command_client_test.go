@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// TestConnectionCommands compares replies with those of Redis 7.0, except for the server's name, and for CLIENT SETINFO
+// TestConnectionCommandRepliesMatchRedis compares replies with those of Redis 7.0, except for the server's name, and for CLIENT SETINFO
 // and NO-TOUCH, which Redis 7.2 added.
-func TestConnectionCommands(t *testing.T) {
+func TestConnectionCommandRepliesMatchRedis(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	const (
 		noPassword = "-ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?\r\n"
@@ -124,9 +124,9 @@ func TestClientListShowsAllConnections(t *testing.T) {
 	}
 }
 
-// TestWebPageCannotWrite sends the HTTP requests that a browser would send for a page's script. The server must close
+// TestHTTPRequestOnClientPortClosesConnectionWithoutWriting sends the HTTP requests that a browser would send for a page's script. The server must close
 // the connection before it reaches the body, which contains a command.
-func TestWebPageCannotWrite(t *testing.T) {
+func TestHTTPRequestOnClientPortClosesConnectionWithoutWriting(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	const body = "Content-Type: text/plain\r\nContent-Length: 16\r\n\r\nSET pwned yes\r\n"
 	for name, head := range map[string]string{

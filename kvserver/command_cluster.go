@@ -27,7 +27,7 @@ func clusterCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	case equalsAnyFold(sub, "info") && len(args) == 2:
 		w.Text(f.clusterInfo())
 	case equalsAnyFold(sub, "myid") && len(args) == 2:
-		w.Bulk(nodeID(f.c.ID))
+		w.Bulk(redisNodeID(f.cfg.ID))
 	case equalsAnyFold(sub, "keyslot") && len(args) == 3:
 		w.Number(int64(slots.Of(args[2])))
 	default:
@@ -35,8 +35,8 @@ func clusterCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	}
 }
 
-// nodeID returns a node's name in the format of Redis node ids: 40 hexadecimal digits.
-func nodeID(id string) string {
+// redisNodeID returns a node's name in the format of Redis node ids: 40 hexadecimal digits.
+func redisNodeID(id string) string {
 	sum := sha1.Sum([]byte(id))
 	return hex.EncodeToString(sum[:])
 }
@@ -66,7 +66,7 @@ func (f *frontEnd) clusterSlots(w *resp.Writer) {
 			w.Array(3)
 			w.Bulk(host)
 			w.Number(int64(port))
-			w.Bulk(nodeID(p.ID))
+			w.Bulk(redisNodeID(p.ID))
 		}
 	}
 }
@@ -91,7 +91,7 @@ func (f *frontEnd) clusterShards(w *resp.Writer) {
 				role = "master"
 			}
 			w.Pairs(7)
-			for _, s := range []string{"id", nodeID(p.ID), "port"} {
+			for _, s := range []string{"id", redisNodeID(p.ID), "port"} {
 				w.Bulk(s)
 			}
 			w.Number(int64(port))
@@ -136,19 +136,19 @@ func (f *frontEnd) clusterNodes() string {
 				first, last := slots.Range(shard, len(owners))
 				ranges += fmt.Sprintf(" %d-%d", first, last)
 			case master == "-":
-				master = nodeID(peers[lead].ID)
+				master = redisNodeID(peers[lead].ID)
 			}
 		}
 		if ranges != "" {
 			flags = "master"
 			master = "-"
 		}
-		if p.ID == f.c.ID {
+		if p.ID == f.cfg.ID {
 			flags = "myself," + flags
 		}
 		host, port := p.clientHostPort()
 		_, peerPort, _ := net.SplitHostPort(p.Raft)
-		fmt.Fprintf(&b, "%s %s:%d@%s %s %s 0 0 %d connected%s\n", nodeID(p.ID), host, port, peerPort, flags, master,
+		fmt.Fprintf(&b, "%s %s:%d@%s %s %s 0 0 %d connected%s\n", redisNodeID(p.ID), host, port, peerPort, flags, master,
 			i+1, ranges)
 	}
 	return b.String()

@@ -11,7 +11,7 @@ import (
 
 // infoCommand answers INFO.
 func infoCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
-	all := f.info()
+	all := f.infoText()
 	if len(args) > 1 && !equalsAnyFold(args[1], "all", "everything", "default") {
 		var some strings.Builder
 		for _, section := range strings.SplitAfter(all, "\r\n\r\n") {
@@ -30,7 +30,7 @@ func infoCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 // commandCommand answers the Redis command COMMAND. Client libraries use it to find a command's keys, and redis-cli
 // uses it for hints.
 func commandCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
-	names := slices.DeleteFunc(sortedKeys(f.table), func(name string) bool { return f.table[name].txnControl })
+	names := slices.DeleteFunc(sortedKeys(f.table), func(name string) bool { return f.table[name].isTxnControl })
 	if len(args) == 1 {
 		w.Array(len(names))
 		for _, name := range names {
@@ -55,7 +55,7 @@ func commandCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 		}
 		w.Array(len(rest))
 		for _, name := range rest {
-			if s := f.table[strings.ToLower(string(name))]; s != nil && !s.txnControl {
+			if s := f.table[strings.ToLower(string(name))]; s != nil && !s.isTxnControl {
 				s.writeInfo(w)
 			} else {
 				w.NullArray()
@@ -73,7 +73,7 @@ func commandCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 			f.table[name].writeDocs(w)
 		}
 	case equalsAnyFold(sub, "getkeys") && len(rest) > 0:
-		f.getKeys(w, rest)
+		f.commandGetKeys(w, rest)
 	case equalsAnyFold(sub, "count", "list", "getkeys"):
 		w.Fail("ERR wrong number of arguments for 'command|" + strings.ToLower(string(sub)) + "' command")
 	default:
@@ -122,8 +122,8 @@ func (s *commandSpec) writeDocs(w *resp.Writer) {
 	}
 }
 
-// getKeys answers COMMAND GETKEYS.
-func (f *frontEnd) getKeys(w *resp.Writer, words [][]byte) {
+// commandGetKeys answers COMMAND GETKEYS.
+func (f *frontEnd) commandGetKeys(w *resp.Writer, words [][]byte) {
 	s := f.table.parse(words)
 	var keys [][]byte
 	switch {
@@ -164,9 +164,9 @@ func configCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	}
 	known := map[string]string{
 		"save": "", "appendonly": "yes", "appendfsync": "always", "databases": "1",
-		"maxclients": strconv.Itoa(f.c.MaxClients), "dir": f.c.Dir, "timeout": "0",
+		"maxclients": strconv.Itoa(f.cfg.MaxClients), "dir": f.cfg.Dir, "timeout": "0",
 	}
-	if f.c.Log == "memory" {
+	if f.cfg.Log == "memory" {
 		known["appendonly"] = "no"
 		known["appendfsync"] = "no"
 	}

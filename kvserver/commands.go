@@ -120,19 +120,19 @@ var commands = []commandSpec{
 		summary: "Accepted for Redis clients; there is only database 0.",
 	},
 	{
-		name: "readonly", arity: 1, barrier: true, local: staleReadsCommand(true), group: groupConnection,
+		name: "readonly", arity: 1, runsAlone: true, local: staleReadsCommand(true), group: groupConnection,
 		summary: "Serves this connection's reads from the node's local state, which may be stale.",
 	},
 	{
-		name: "readwrite", arity: 1, barrier: true, local: staleReadsCommand(false), group: groupConnection,
+		name: "readwrite", arity: 1, runsAlone: true, local: staleReadsCommand(false), group: groupConnection,
 		summary: "Ends READONLY.",
 	},
 	{
-		name: "reset", arity: 1, barrier: true, local: resetCommand, group: groupConnection,
+		name: "reset", arity: 1, runsAlone: true, local: resetCommand, group: groupConnection,
 		summary: "Resets the connection to its initial state.",
 	},
 	{
-		name: "quit", arity: -1, barrier: true, local: quitCommand, group: groupConnection,
+		name: "quit", arity: -1, runsAlone: true, local: quitCommand, group: groupConnection,
 		summary: "Closes the connection.",
 	},
 
@@ -161,9 +161,9 @@ var commands = []commandSpec{
 	},
 
 	// Transactions are recognized so that they can be refused; see command_transaction.go.
-	{name: "multi", arity: 1, txnControl: true, local: okCommand},
-	{name: "exec", arity: 1, txnControl: true},
-	{name: "discard", arity: 1, txnControl: true, local: okCommand},
+	{name: "multi", arity: 1, isTxnControl: true, local: okCommand},
+	{name: "exec", arity: 1, isTxnControl: true},
+	{name: "discard", arity: 1, isTxnControl: true, local: okCommand},
 }
 
 // writeSetNXReply writes 1 or 0 where SET would reply OK or null.
@@ -176,7 +176,7 @@ func writeSetNXReply(w *resp.Writer, r *result) {
 }
 
 func writeTypeReply(w *resp.Writer, r *result) {
-	if r.n == 0 {
+	if r.number == 0 {
 		w.Word("none")
 	} else {
 		w.Word("string")
@@ -184,7 +184,7 @@ func writeTypeReply(w *resp.Writer, r *result) {
 }
 
 // writeTTLReply converts the result of EXISTS to a TTL: -1 if the key exists, since keys never expire, and -2 if not.
-func writeTTLReply(w *resp.Writer, r *result) { w.Number(r.n - 2) }
+func writeTTLReply(w *resp.Writer, r *result) { w.Number(r.number - 2) }
 
 // equalsAnyFold reports whether word equals one of the given strings, ignoring case.
 func equalsAnyFold(word []byte, among ...string) bool {

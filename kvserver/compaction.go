@@ -25,7 +25,7 @@ func (g *group) compactIfTooLarge(ctx context.Context) error {
 		return err
 	}
 	if g.store.logs.BytesAfter(index) > limit {
-		if err := g.snapshot(ctx); err != nil {
+		if err := g.takeSnapshot(ctx); err != nil {
 			return err
 		}
 		if index, limit, err = g.newestSnapshot(); err != nil {
@@ -42,7 +42,7 @@ func (g *group) compactIfTooLarge(ctx context.Context) error {
 // newestSnapshot returns the index of the newest snapshot's last entry (0 if there is no snapshot), and the log size
 // limit in bytes: the larger of the snapshot's size and Config.SnapshotBytes.
 func (g *group) newestSnapshot() (index, limit uint64, err error) {
-	limit = uint64(g.c.SnapshotBytes)
+	limit = uint64(g.cfg.SnapshotBytes)
 	all, err := g.store.snaps.List()
 	if err != nil || len(all) == 0 {
 		return 0, limit, err

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestLogSizeIsBoundedInBytes checks that a few large entries trigger a snapshot and are then deleted, including
+// TestRaftLogIsCompactedWhenItExceedsByteLimit checks that a few large entries trigger a snapshot and are then deleted, including
 // entries that were already in the log when the process started.
-func TestLogSizeIsBoundedInBytes(t *testing.T) {
+func TestRaftLogIsCompactedWhenItExceedsByteLimit(t *testing.T) {
 	for _, log := range []string{"wal", "bolt", "memory"} {
 		t.Run("log "+log, func(t *testing.T) {
 			t.Parallel()
@@ -21,7 +21,7 @@ func TestLogSizeIsBoundedInBytes(t *testing.T) {
 				}
 			}
 			bounded := func() bool {
-				g := k.nodes[0].s.groups[0]
+				g := k.nodes[0].srv.groups[0]
 				first, err := g.store.logs.FirstIndex()
 				return err == nil && first > 5 && g.store.logs.BytesAfter(first-1) < 2*limit
 			}
@@ -32,8 +32,8 @@ func TestLogSizeIsBoundedInBytes(t *testing.T) {
 			}
 			k.stop(0)
 			k.start(0, nil)
-			k.leader()
-			if size := k.nodes[0].s.groups[0].store.logs.BytesAfter(0); size == 0 {
+			k.waitForLeader()
+			if size := k.nodes[0].srv.groups[0].store.logs.BytesAfter(0); size == 0 {
 				t.Error("the size of the log is not known after a restart")
 			}
 			write("b")

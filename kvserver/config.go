@@ -156,8 +156,8 @@ func sortedKeys[V any](m map[string]V) []string {
 func (c Config) withDefaults() (Config, error) {
 	c.Log = cmp.Or(c.Log, "wal")
 	c.Reads = cmp.Or(c.Reads, "readindex")
-	c.Lock = cmp.Or(c.Lock, lockRW)
-	if c.Lock == lockSharded {
+	c.Lock = cmp.Or(c.Lock, lockModeRW)
+	if c.Lock == lockModeSharded {
 		c.LockShards = cmp.Or(c.LockShards, 16)
 	}
 	c.LockDump = cmp.Or(c.LockDump, Duration(500*time.Millisecond))
@@ -232,9 +232,9 @@ func (c Config) check() error {
 	switch {
 	case !slices.Contains(lockModes, c.Lock):
 		bad("lock: %q is not one of %s", c.Lock, strings.Join(lockModes, ", "))
-	case c.Lock != lockSharded && c.LockShards != 0:
-		bad("lock_shards: lock is %s, and only %s has shards", c.Lock, lockSharded)
-	case c.Lock == lockSharded && (c.LockShards < 1 || c.LockShards > keyspace.Parts):
+	case c.Lock != lockModeSharded && c.LockShards != 0:
+		bad("lock_shards: lock is %s, and only %s has shards", c.Lock, lockModeSharded)
+	case c.Lock == lockModeSharded && (c.LockShards < 1 || c.LockShards > keyspace.Parts):
 		bad("lock_shards: %d is not in 1..%d", c.LockShards, keyspace.Parts)
 	}
 	if _, err := codecByName(c.Codec); err != nil {
@@ -315,8 +315,8 @@ func (c Config) checkNumbers() (errs []error) {
 		min, max int
 	}{
 		{"shards", c.Shards, 1, slots.MaxShards},
-		{"codec_bloat", c.CodecBloat, 0, maxBloat},
-		{"codec_fields", c.CodecFields, 0, maxFields},
+		{"codec_bloat", c.CodecBloat, 0, maxPaddingBytes},
+		{"codec_fields", c.CodecFields, 0, maxUnusedFields},
 		{"procs", c.Procs, 0, 1 << 10},
 		{"max_batch", c.MaxBatch, 1, 1 << 16},
 		{"max_batch_bytes", c.MaxBatchBytes, 1 << 10, 8 << 20},

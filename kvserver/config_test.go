@@ -13,10 +13,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-const goodConfig = `{"id":"n1","dir":"d","client":"10.0.0.1:6379, [fd00::1]:6379","raft":"10.0.0.1:7000",
+const validConfigJSON = `{"id":"n1","dir":"d","client":"10.0.0.1:6379, [fd00::1]:6379","raft":"10.0.0.1:7000",
 	"peers":[{"id":"n1","raft":"10.0.0.1:7000","client":"10.0.0.1:6379"}],"heartbeat":"300ms"}`
 
-func TestPlantedBugRequiresAllowBugs(t *testing.T) {
+func TestEnablingDeliberateBugRequiresAllowBugsSetting(t *testing.T) {
 	for _, tt := range []struct {
 		bug   string
 		allow bool
@@ -36,7 +36,7 @@ func TestPlantedBugRequiresAllowBugs(t *testing.T) {
 }
 
 func TestParseConfigFillsDefaults(t *testing.T) {
-	c, err := ParseConfig([]byte(goodConfig))
+	c, err := ParseConfig([]byte(validConfigJSON))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestParseConfigFillsDefaults(t *testing.T) {
 	}
 }
 
-func TestParseConfigReportsAllMistakes(t *testing.T) {
+func TestParseConfigReportsAllErrorsAtOnce(t *testing.T) {
 	_, err := ParseConfig([]byte(`{"id":"n1","dri":"x","client":"nowhere","raft":"a:1","log":"paper","reads":"psychic",
 		"heartbeat":"soon","lease":"1h","max_batch":-1,"log_level":"loud",
 		"peers":[{"id":"n2","raft":"a:2","client":"a:3"},{"id":"n2","raft":"a:2","client":"a:3","x":1}]}`))
@@ -74,9 +74,9 @@ func TestParseConfigReportsAllMistakes(t *testing.T) {
 	}
 }
 
-func TestMainChecksItsConfiguration(t *testing.T) {
+func TestMainWithCheckFlagValidatesConfigFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "c.json")
-	if err := os.WriteFile(path, []byte(goodConfig), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte(validConfigJSON), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	var out, errs bytes.Buffer
@@ -89,9 +89,9 @@ func TestMainChecksItsConfiguration(t *testing.T) {
 	}
 }
 
-func TestShardCountIsChecked(t *testing.T) {
+func TestConfigRejectsShardCountOutOfRange(t *testing.T) {
 	for shards, want := range map[int]string{0: "", 1: "", 64: "", 65: "shards: 65 is not in 1..64", -1: "shards: -1 is not in 1..64", 1 << 30: "is not in 1..64"} {
-		c, err := ParseConfig([]byte(goodConfig))
+		c, err := ParseConfig([]byte(validConfigJSON))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -105,7 +105,7 @@ func TestShardCountIsChecked(t *testing.T) {
 	}
 }
 
-func TestLockSettingsAreValidated(t *testing.T) {
+func TestConfigRejectsInvalidLockSettings(t *testing.T) {
 	for _, tt := range []struct {
 		lock   string
 		shards int
@@ -122,7 +122,7 @@ func TestLockSettingsAreValidated(t *testing.T) {
 		{"rw", 4, "only sharded has shards"},
 		{"spin", 0, `lock: "spin" is not one of global, rw, sharded, lockfree-read`},
 	} {
-		c, err := ParseConfig([]byte(goodConfig))
+		c, err := ParseConfig([]byte(validConfigJSON))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -139,19 +139,19 @@ func TestLockSettingsAreValidated(t *testing.T) {
 	}
 }
 
-func TestCodecSettingsAreValidated(t *testing.T) {
+func TestConfigRejectsInvalidCodecSettings(t *testing.T) {
 	for _, tt := range []struct {
 		codec         string
 		bloat, fields int
 		want          string // a substring of the expected error; "" if no error is expected
 	}{
 		{"", 0, 0, ""},
-		{"avro", maxBloat, maxFields, ""},
+		{"avro", maxPaddingBytes, maxUnusedFields, ""},
 		{"yaml", 0, 0, `codec: "yaml" is not one of binary, protobuf, json, xml, gob, msgpack, avro`},
-		{"json", maxBloat + 1, 0, "codec_bloat: 1048577 is not in 0..1048576"},
+		{"json", maxPaddingBytes + 1, 0, "codec_bloat: 1048577 is not in 0..1048576"},
 		{"json", 0, -1, "codec_fields: -1 is not in 0..1000"},
 	} {
-		c, err := ParseConfig([]byte(goodConfig))
+		c, err := ParseConfig([]byte(validConfigJSON))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -165,7 +165,7 @@ func TestCodecSettingsAreValidated(t *testing.T) {
 	}
 }
 
-func TestCPUsPerNode(t *testing.T) {
+func TestCPUsPerNodeDividesHostCPUsRoundingUp(t *testing.T) {
 	for _, tt := range []struct{ cpus, peers, want int }{{2, 3, 1}, {2, 1, 2}, {4, 3, 2}, {8, 3, 3}, {16, 5, 4}, {1, 9, 1}} {
 		if got := cpusPerNode(tt.cpus, tt.peers); got != tt.want {
 			t.Errorf("%d of %d CPUs for each of %d, want %d", got, tt.cpus, tt.peers, tt.want)
@@ -187,7 +187,7 @@ func TestNodeProcessSetsGOMAXPROCS(t *testing.T) {
 	} {
 		k := startProcesses(t, 3, tune)
 		var m Metrics
-		if k.admin(0, "GET", "/metrics", "", &m); m.Runtime.Procs != want {
+		if k.callAdmin(0, "GET", "/metrics", "", &m); m.Runtime.Procs != want {
 			t.Errorf("a node of three takes %d of %d CPUs, want %d", m.Runtime.Procs, runtime.NumCPU(), want)
 		}
 	}

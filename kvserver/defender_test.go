@@ -11,69 +11,69 @@ import (
 
 // startClusterWithTestDisks starts three nodes whose log appends the test can delay or block.
 func startClusterWithTestDisks(t *testing.T, tune func(*Config)) *testCluster {
-	conf := testConfigs(t, 3, func(c *Config) {
-		stableLeaderConfig(c) // the long timeouts ensure that only a handover changes the leader
+	conf := newTestConfigs(t, 3, func(c *Config) {
+		configureStableLeader(c) // the long timeouts ensure that only a handover changes the leader
 		c.Reads, c.Timeout = "lease", Duration(testTimeout)
 		tune(c)
 	})
-	return (&testCluster{tb: t, conf: conf, nodes: make([]*testNode, 3), disks: make([]testDisk, 3)}).startAll(nil)
+	return (&testCluster{tb: t, configs: conf, nodes: make([]*testNode, 3), disks: make([]testDisk, 3)}).startAll(nil)
 }
 
-func TestALeaderWhoseLogHangsStepsDown(t *testing.T) {
+func TestLeaderStepsDownWhenItsLogWritesHang(t *testing.T) {
 	t.Parallel()
 	k := startClusterWithTestDisks(t,
 		func(c *Config) { c.StepDownAfter, c.MaxBatch = Duration(200*time.Millisecond), 1 })
-	old := k.leader()
+	old := k.waitForLeader()
 	c := k.dial(old)
 	c.mustReply("OK", "SET", "k", "old")
 	heal := k.disks[old].hang(t)
 	got := c.pipeline([]string{"SET", "a", "1"}, []string{"SET", "b", "1"})
-	if !isError(got[0], "UNKNOWN") || !isError(got[1], "MOVED") {
+	if !isErrorReply(got[0], "UNKNOWN") || !isErrorReply(got[1], "MOVED") {
 		t.Errorf("the write in flight and the queued one = %q, want UNKNOWN and MOVED", got)
 	}
-	successor := k.leader(old)
+	successor := k.waitForLeader(old)
 	k.dial(successor).mustReply("OK", "SET", "k", "new")
-	c.mustRedirect("k", k.conf[successor].Client) // the old leader must not serve the read from its lease
-	if st, d := k.nodes[old].s.status(), k.nodes[old].s.defences(); st.Role != "follower" || d.StepDowns != 1 {
+	c.mustRedirect("k", k.configs[successor].Client) // the old leader must not serve the read from its lease
+	if st, d := k.nodes[old].srv.status(), k.nodes[old].srv.defenceCounts(); st.Role != "follower" || d.StepDowns != 1 {
 		t.Errorf("the old leader is a %s with %+v", st.Role, d)
 	}
 	heal()
-	eventually(t, "old leader that follows", func() bool { return k.nodes[old].s.groups[0].successor.Load() == nil })
+	eventually(t, "old leader that follows", func() bool { return k.nodes[old].srv.groups[0].successor.Load() == nil })
 	k.dial(successor).mustReply("(nil)", "GET", "b")
 
 	// A delayed copy of the handover request must not start an election while the new leader holds a lease.
-	g, third := k.nodes[old].s.groups[0], k.conf[3-old-successor]
+	g, third := k.nodes[old].srv.groups[0], k.configs[3-old-successor]
 	req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: g.reads.resignedTerm.Load()}
-	eventually(t, "new term", func() bool { return k.nodes[3-old-successor].s.status().Term > req.Term })
+	eventually(t, "new term", func() bool { return k.nodes[3-old-successor].srv.status().Term > req.Term })
 	if err := g.trans.HandOver(raft.ServerAddress(third.Raft), req); err == nil {
 		t.Error("a handover of an earlier term was accepted")
 	}
 }
 
-func TestASlowLeaderHandsOverAllItsShards(t *testing.T) {
+func TestSlowLeaderTransfersLeadershipOfAllItsShards(t *testing.T) {
 	t.Parallel()
 	k := startClusterWithTestDisks(t, func(c *Config) { c.HandOver, c.Shards, c.Kick = true, 2, true })
-	old := k.leaderOf(0)
-	k.mustPost(k.leaderOf(1), "/transfer", `{"shard":1,"to":"`+k.conf[old].ID+`"}`)
-	k.leaderOf(1)
+	old := k.waitForLeaderOf(0)
+	k.mustPost(k.waitForLeaderOf(1), "/transfer", `{"shard":1,"to":"`+k.configs[old].ID+`"}`)
+	k.waitForLeaderOf(1)
 	k.disks[old].delay.Store(int64(150 * time.Millisecond))
 	c := k.dial(old)
 	eventually(t, "handover", func() bool {
 		c.do("SET", "k", "v")
-		return k.nodes[old].s.defences().HandOvers > 0
+		return k.nodes[old].srv.defenceCounts().HandOvers > 0
 	})
-	eventually(t, "other leaders", func() bool { return k.leaderOf(0) != old && k.leaderOf(1) != old })
-	if until := k.nodes[k.leaderOf(0)].s.groups[0].trans.PausedUntil(); until.IsZero() {
+	eventually(t, "other leaders", func() bool { return k.waitForLeaderOf(0) != old && k.waitForLeaderOf(1) != old })
+	if until := k.nodes[k.waitForLeaderOf(0)].srv.groups[0].trans.PausedUntil(); until.IsZero() {
 		t.Error("the new leader does not pause its own handovers")
 	}
 }
 
-func TestSlowLeaderRule(t *testing.T) {
+func TestSlowLeaderDetectorFindsCauseAndPicksSuccessor(t *testing.T) {
 	const ms = time.Millisecond
 	// A node holds a follower's latencies. probe is the result of a disk probe, and link is the follower's own
 	// round-trip time to a quorum.
 	type node struct{ disk, probe, rtt, link, handedOver time.Duration }
-	fast, fine, stuck := node{disk: ms, probe: ms}, node{disk: 2 * ms}, node{disk: ms, probe: probeFailed}
+	fast, fine, stuck := node{disk: ms, probe: ms}, node{disk: 2 * ms}, node{disk: ms, probe: failedProbeLatency}
 	far, near, former := node{rtt: 20 * ms, link: 20 * ms}, node{rtt: 20 * ms, link: ms}, node{handedOver: time.Hour}
 	slow := node{disk: 50 * ms, probe: 50 * ms}
 	for name, tt := range map[string]struct {
@@ -99,18 +99,18 @@ func TestSlowLeaderRule(t *testing.T) {
 		"starved":            {stall: 80 * ms, cpu: 100 * ms, followers: []node{slow, fast}, cause: "cpu", successor: "b"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var rule slowLeaderRule
+			var rule slowLeaderDetector
 			var cause, successor string
-			o := observation{now: time.Now(), elapsed: defenceInterval, stall: tt.stall, cpu: tt.cpu}
+			o := healthObservation{now: time.Now(), elapsed: leaderCheckInterval, longestStall: tt.stall, cpuPerSecond: tt.cpu}
 			o.quorum = max(len(tt.followers)+1, 3)/2 + 1
 			for round := 1; round <= 50 && cause == ""; round++ {
-				o.now, o.probe, o.reports = o.now.Add(o.elapsed), rule.nextProbe(o.now), nil
-				if o.own.Appends++; round%max(tt.every, 1) == 0 {
-					o.own.AppendTime += tt.disk
+				o.now, o.probe, o.followerReports = o.now.Add(o.elapsed), rule.nextProbe(o.now), nil
+				if o.leaderHealth.Appends++; round%max(tt.every, 1) == 0 {
+					o.leaderHealth.AppendTime += tt.disk
 				}
 				for i, f := range tt.followers {
 					probed := map[transport.Probe]time.Duration{transport.ProbeDisk: f.probe, transport.ProbeLink: f.link}
-					o.reports = append(o.reports, healthReport{Peer{ID: string(rune('a' + i))}, transport.Health{
+					o.followerReports = append(o.followerReports, healthReport{Peer{ID: string(rune('a' + i))}, transport.Health{
 						Appends: uint64(round), AppendTime: time.Duration(round) * f.disk, HandedOver: f.handedOver,
 						Probed: probed[o.probe],
 					}, f.rtt})

@@ -65,27 +65,27 @@ func (d Downstream) check() (errs []error) {
 }
 
 // downstreamStats counts the writes to the downstream cache from all Raft groups of a node.
-type downstreamMeter struct {
+type downstreamStats struct {
 	writes, failed, retried, dropped, timedOut atomic.Uint64
 	attemptLatency, wait                       histogram
 }
 
 // A cacheWriter holds one Raft group's queue of updates for the downstream cache, and runs the worker that sends them.
-type writeThrough struct {
+type cacheWriter struct {
 	Downstream
 	maxQueued    int           // maximum number of queued commands
 	replyTimeout time.Duration // how long a client's command may wait for its reply
-	read         func(ops []op, res []result)
-	meter        *downstreamMeter
+	readLocal    func(ops []op, res []result)
+	stats        *downstreamStats
 	tracer       *stages.Recorder
 	group        uint8
 	wake         chan struct{}
 	ctx          context.Context // canceled when abort is called
 	cancel       context.CancelFunc
 
-	mu      sync.Mutex
-	waiting []delivery // the queued updates, starting with those being sent
-	queued  int        // total number of cache commands in queue
+	mu             sync.Mutex
+	queue          []cacheUpdate // the queued updates, starting with those being sent
+	queuedCommands int           // total number of cache commands in queue
 
 	// Only the worker goroutine uses the following fields.
 	conn              net.Conn // nil while not connected; closed when ctx ends
@@ -94,19 +94,19 @@ type writeThrough struct {
 }
 
 // A cacheUpdate holds the writes to the downstream cache that result from one log entry.
-type delivery struct {
+type cacheUpdate struct {
 	commands     []byte // SET and DEL commands, encoded in the Redis protocol
 	commandCount int
 	appliedAt    time.Time
 	waiters      []pendingOp // the client commands whose replies wait for this update
-	res          []result
+	results      []result
 	times        stageTimes
 }
 
-func newWriteThrough(c Config, read func([]op, []result), meter *downstreamMeter) *writeThrough {
-	t := &writeThrough{
+func newCacheWriter(c Config, read func([]op, []result), stats *downstreamStats) *cacheWriter {
+	t := &cacheWriter{
 		Downstream: *c.Downstream, maxQueued: c.MaxQueue, replyTimeout: time.Duration(c.Timeout),
-		read: read, meter: meter, wake: make(chan struct{}, 1),
+		readLocal: read, stats: stats, wake: make(chan struct{}, 1),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
@@ -114,24 +114,24 @@ func newWriteThrough(c Config, read func([]op, []result), meter *downstreamMeter
 
 // enqueue queues the cache updates for a batch of applied commands, and at once answers the commands that need not wait
 // for the cache. It does not retain the slices that it is given.
-func (t *writeThrough) deliver(batch []pendingOp, ops []op, res []result, at stageTimes) {
-	d := delivery{appliedAt: time.Now(), times: at}
+func (t *cacheWriter) enqueue(batch []pendingOp, ops []op, res []result, at stageTimes) {
+	d := cacheUpdate{appliedAt: time.Now(), times: at}
 	var gets []op
-	var free []int // indexes of the commands that need not wait for the cache
+	var notWaiting []int // indexes of the commands that need not wait for the cache
 	for i := range ops {
 		keys := changedKeys(&ops[i], &res[i])
 		for _, k := range keys {
 			gets = append(gets, op{kind: opGet, args: [][]byte{k}})
 		}
 		if len(keys) == 0 || t.Mode == "async" {
-			free = append(free, i)
+			notWaiting = append(notWaiting, i)
 			continue
 		}
 		d.waiters = append(d.waiters, batch[i])
-		d.res = append(d.res, res[i])
+		d.results = append(d.results, res[i])
 	}
 	defer func() { // answer these commands last, because their memory may be reused once they have a reply
-		for _, i := range free {
+		for _, i := range notWaiting {
 			batch[i].answerWithTimes(res[i], at)
 		}
 	}()
@@ -142,24 +142,24 @@ func (t *writeThrough) deliver(batch []pendingOp, ops []op, res []result, at sta
 	// Send the keys' current values. It does no harm if they include later writes, from this entry or from another
 	// leader's.
 	values := make([]result, len(gets))
-	t.read(gets, values)
+	t.readLocal(gets, values)
 	for i := range gets {
 		if key := gets[i].args[0]; values[i].code == resBulk {
-			d.commands = appendRequest(d.commands, []byte("SET"), key, []byte(values[i].s))
+			d.commands = appendRequest(d.commands, []byte("SET"), key, []byte(values[i].text))
 		} else {
 			d.commands = appendRequest(d.commands, []byte("DEL"), key)
 		}
 	}
 	t.mu.Lock()
-	full := t.queued+d.commandCount > t.maxQueued && t.queued > 0
+	full := t.queuedCommands+d.commandCount > t.maxQueued && t.queuedCommands > 0
 	if !full {
-		t.waiting = append(t.waiting, d)
-		t.queued += d.commandCount
+		t.queue = append(t.queue, d)
+		t.queuedCommands += d.commandCount
 	}
 	t.mu.Unlock()
 	if full {
-		t.meter.dropped.Add(uint64(d.commandCount))
-		t.finishDelivery(&d, errors.New("too many writes wait for it (max_queue)"))
+		t.stats.dropped.Add(uint64(d.commandCount))
+		t.finishUpdate(&d, errors.New("too many writes wait for it (max_queue)"))
 		return
 	}
 	trySignal(t.wake)
@@ -168,11 +168,11 @@ func (t *writeThrough) deliver(batch []pendingOp, ops []op, res []result, at sta
 // changedKeys returns the keys that a command has changed.
 func changedKeys(o *op, r *result) (keys [][]byte) {
 	switch {
-	case r.code == resFail || r.code == resNil:
+	case r.code == resError || r.code == resNil:
 		return nil
 	case o.kind == opSet || o.kind == opSetNX || o.kind == opSetXX || o.kind == opAppend:
 		return o.args[:1]
-	case o.kind == opCAS && r.code == resList && r.list[0].n == 1:
+	case o.kind == opCAS && r.code == resList && r.list[0].number == 1:
 		return o.args[:1]
 	case o.kind == opDel:
 		return o.args
@@ -194,24 +194,24 @@ func appendRequest(b []byte, words ...[]byte) []byte {
 }
 
 // finishUpdate records the outcome of a cache update and answers the client commands that waited for it.
-func (t *writeThrough) finishDelivery(d *delivery, err error) {
-	t.meter.wait.record(time.Since(d.appliedAt))
+func (t *cacheWriter) finishUpdate(d *cacheUpdate, err error) {
+	t.stats.wait.record(time.Since(d.appliedAt))
 	if err != nil {
-		t.meter.failed.Add(uint64(d.commandCount))
+		t.stats.failed.Add(uint64(d.commandCount))
 	} else {
-		t.meter.writes.Add(uint64(d.commandCount))
+		t.stats.writes.Add(uint64(d.commandCount))
 	}
 	for i, s := range d.waiters {
 		if err != nil && t.OnError == "fail" {
 			s.answerWithTimes(errorResult("UNKNOWN downstream "+t.Addr+": "+err.Error()), d.times)
 		} else {
-			s.answerWithTimes(d.res[i], d.times)
+			s.answerWithTimes(d.results[i], d.times)
 		}
 	}
 }
 
 // run sends the queued updates to the cache until abort is called.
-func (t *writeThrough) run() error {
+func (t *cacheWriter) run() error {
 	defer t.disconnect()
 	for {
 		select {
@@ -237,20 +237,20 @@ func (t *writeThrough) run() error {
 			// Dequeue before replying, so that a client that has its reply finds space in the queue for its next write.
 			t.dequeue(ds)
 			for i := range ds {
-				t.finishDelivery(&ds[i], err)
+				t.finishUpdate(&ds[i], err)
 			}
 		}
 	}
 }
 
 // dequeue removes the updates that peekBatch returned from the head of the queue.
-func (t *writeThrough) dequeue(ds []delivery) {
+func (t *cacheWriter) dequeue(ds []cacheUpdate) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range ds {
-		t.queued -= ds[i].commandCount
+		t.queuedCommands -= ds[i].commandCount
 	}
-	t.waiting = slices.Delete(t.waiting, 0, len(ds))
+	t.queue = slices.Delete(t.queue, 0, len(ds))
 }
 
 // maxPipelineCommands is the maximum number of commands that are sent to the cache in one pipeline, unless a single
@@ -258,34 +258,34 @@ func (t *writeThrough) dequeue(ds []delivery) {
 const maxPipelineCommands = 1 << 12
 
 // peekBatch returns the updates at the head of the queue without removing them.
-func (t *writeThrough) peekBatch() (ds []delivery) {
+func (t *cacheWriter) peekBatch() (ds []cacheUpdate) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := 0
-	for i := range t.waiting {
-		n += t.waiting[i].commandCount
+	for i := range t.queue {
+		n += t.queue[i].commandCount
 		if n > maxPipelineCommands && i > 0 {
 			break
 		}
-		ds = append(ds, t.waiting[i])
+		ds = append(ds, t.queue[i])
 	}
 	return ds
 }
 
 // sendWithRetries sends the updates to the cache, and retries up to t.Retries times with exponential backoff.
-func (t *writeThrough) sendWithRetries(ds []delivery) error {
+func (t *cacheWriter) sendWithRetries(ds []cacheUpdate) error {
 	pause := time.Duration(t.Backoff)
 	for try := 0; ; try++ {
 		began := time.Now()
 		err := t.sendOnce(ds, began.Add(time.Duration(t.Timeout)))
-		t.meter.attemptLatency.record(time.Since(began))
+		t.stats.attemptLatency.record(time.Since(began))
 		if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() { // includes dial timeouts
-			t.meter.timedOut.Add(1)
+			t.stats.timedOut.Add(1)
 		}
 		if err == nil || try == t.Retries || t.ctx.Err() != nil {
 			return err
 		}
-		t.meter.retried.Add(1)
+		t.stats.retried.Add(1)
 		timer := time.NewTimer(pause)
 		select {
 		case <-t.ctx.Done():
@@ -297,7 +297,7 @@ func (t *writeThrough) sendWithRetries(ds []delivery) error {
 }
 
 // sendOnce writes all commands and reads their replies. It closes the connection after an error.
-func (t *writeThrough) sendOnce(ds []delivery, until time.Time) (err error) {
+func (t *cacheWriter) sendOnce(ds []cacheUpdate, until time.Time) (err error) {
 	defer func() {
 		if err != nil {
 			t.disconnect()
@@ -336,7 +336,7 @@ func (t *writeThrough) sendOnce(ds []delivery, until time.Time) (err error) {
 	return nil
 }
 
-func (t *writeThrough) disconnect() {
+func (t *cacheWriter) disconnect() {
 	if t.conn != nil {
 		t.stopCloseOnCancel()
 		t.conn.Close()
@@ -344,13 +344,13 @@ func (t *writeThrough) disconnect() {
 	}
 }
 
-// expire answers the client commands that have waited too long with UNKNOWN. Their cache updates stay queued.
-func (t *writeThrough) expire(now time.Time) {
+// failTimedOut answers the client commands that have waited too long with UNKNOWN. Their cache updates stay queued.
+func (t *cacheWriter) failTimedOut(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	limit := now.Add(-t.replyTimeout)
-	for i := range t.waiting {
-		for _, s := range t.waiting[i].waiters {
+	for i := range t.queue {
+		for _, s := range t.queue[i].waiters {
 			if s.queuedAt.Before(limit) {
 				s.answer(errorResult("UNKNOWN downstream " + t.Addr + ": no answer within " + t.replyTimeout.String()))
 			}
@@ -359,20 +359,20 @@ func (t *writeThrough) expire(now time.Time) {
 }
 
 // abort stops the worker and answers all waiting client commands with UNKNOWN.
-func (t *writeThrough) abandon() {
+func (t *cacheWriter) abort() {
 	t.cancel()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for i := range t.waiting {
-		for _, s := range t.waiting[i].waiters {
+	for i := range t.queue {
+		for _, s := range t.queue[i].waiters {
 			s.answer(errorResult("UNKNOWN server shut down before downstream " + t.Addr + " answered"))
 		}
 	}
 }
 
 // queueLength returns the number of cache commands that are queued or in flight.
-func (t *writeThrough) queueLength() int {
+func (t *cacheWriter) queueLength() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.queued
+	return t.queuedCommands
 }

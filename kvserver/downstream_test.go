@@ -101,9 +101,9 @@ func startClusterWithCache(t *testing.T, f *fakeCache, d Downstream, tune func(*
 	}, nil)
 }
 
-// TestWritesReachCacheBeforeReply checks that the cache receives exactly the new values of the changed keys, in order,
+// TestWritesReachDownstreamCacheBeforeClientGetsReply checks that the cache receives exactly the new values of the changed keys, in order,
 // before the client gets its reply.
-func TestWritesReachCacheBeforeReply(t *testing.T) {
+func TestWritesReachDownstreamCacheBeforeClientGetsReply(t *testing.T) {
 	f := newFakeCache(t, func(int) string { return "" })
 	k := startClusterWithCache(t, f, Downstream{}, nil)
 	c := k.dial(0)
@@ -130,7 +130,7 @@ func TestWritesReachCacheBeforeReply(t *testing.T) {
 		}
 	}
 	var m Metrics
-	k.admin(0, "GET", "/metrics", "", &m)
+	k.callAdmin(0, "GET", "/metrics", "", &m)
 	if d := m.Downstream; d == nil || d.Writes != 8 || d.Failed+d.Dropped+d.Retried != 0 || d.Queued != 0 ||
 		d.Wait.Count != 6 {
 		t.Errorf("%+v", d)
@@ -186,7 +186,7 @@ func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 			c.mustReply(`"1"`, "GET", "a") // the write is applied, regardless of the cache's reply
 			var m Metrics
 			eventually(t, "end of the delivery", func() bool {
-				k.admin(0, "GET", "/metrics", "", &m)
+				k.callAdmin(0, "GET", "/metrics", "", &m)
 				return m.Downstream.Failed == tt.failed && m.Downstream.Retried == tt.retried &&
 					m.Downstream.Late == tt.late
 			})
@@ -194,9 +194,9 @@ func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 	}
 }
 
-// TestRaftDoesNotWaitForACache checks that writes are applied while the cache is blocked, that their updates then share
+// TestWritesAreAppliedWhileDownstreamCacheIsBlocked checks that writes are applied while the cache is blocked, that their updates then share
 // pipelines, and that updates are dropped when the queue is full.
-func TestRaftDoesNotWaitForACache(t *testing.T) {
+func TestWritesAreAppliedWhileDownstreamCacheIsBlocked(t *testing.T) {
 	const clients = 40
 	applied := make(chan struct{})
 	f := newFakeCache(t, func(n int) string {
@@ -218,7 +218,7 @@ func TestRaftDoesNotWaitForACache(t *testing.T) {
 	close(applied)
 	wg.Wait()
 	var m Metrics
-	k.admin(0, "GET", "/metrics", "", &m)
+	k.callAdmin(0, "GET", "/metrics", "", &m)
 	if m.Downstream.Writes != clients || (m.Downstream.Took.Count >= m.Downstream.Wait.Count && m.Entries > 3) {
 		t.Errorf("%d entries, %+v", m.Entries, m.Downstream)
 	}
@@ -230,9 +230,9 @@ func TestRaftDoesNotWaitForACache(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "writes that wait",
-		func() bool { return hung.nodes[0].s.groups[0].writes.writeThrough.queueLength() == 3 })
+		func() bool { return hung.nodes[0].srv.groups[0].writes.cacheWriter.queueLength() == 3 })
 	hung.dial(0).mustReply("OK", "MSET", "d", "1", "e", "2")
-	if n := hung.nodes[0].s.downstreamMeter.dropped.Load(); n != 2 {
+	if n := hung.nodes[0].srv.downstreamStats.dropped.Load(); n != 2 {
 		t.Errorf("%d commands dropped, want 2", n)
 	}
 	hung.stop(0) // stop the node while a cache update is in flight
@@ -242,7 +242,7 @@ func TestRaftDoesNotWaitForACache(t *testing.T) {
 	}
 }
 
-func TestDownstreamSettingsAreValidated(t *testing.T) {
+func TestConfigRejectsInvalidDownstreamCacheSettings(t *testing.T) {
 	for _, tt := range []struct{ d, want string }{
 		{`{"addr":"10.0.0.9:6379"}`, ""},
 		{`{"addr":"10.0.0.9"}`, "downstream.addr"},
@@ -253,7 +253,7 @@ func TestDownstreamSettingsAreValidated(t *testing.T) {
 		{`{"addr":"10.0.0.9:1","mode":"later"}`, `"later" is not one of sync, async`},
 		{`{"addr":"10.0.0.9:1","tiemout":"1s"}`, `unknown field "tiemout"`},
 	} {
-		c, err := ParseConfig([]byte(strings.Replace(goodConfig, "{", `{"downstream":`+tt.d+",", 1)))
+		c, err := ParseConfig([]byte(strings.Replace(validConfigJSON, "{", `{"downstream":`+tt.d+",", 1)))
 		switch {
 		case tt.want == "" && (err != nil || c.Downstream.Mode != "sync" || c.Downstream.OnError != "fail" ||
 			c.Downstream.Timeout == 0):

@@ -26,7 +26,7 @@ import (
 // session and seq are present only if kind has bit 0x80, and extras only if it has bit 0x40. name, value and padding
 // are each an arg, and are discarded when read. All numbers except codec and kind are unsigned varints. A node stops at
 // an unknown codec or kind, because guessing could make its state diverge.
-const entryVersion = 1
+const binaryCodecID = 1
 
 // These are size limits in bytes. They must be the same on every node, because the results of commands depend on them.
 const (
@@ -54,17 +54,17 @@ const (
 	opExists // arguments: key...
 	opStrlen // argument: key
 	opDBSize // no arguments
-	opEnd
+	opKindLimit
 )
 
 // These flags in the kind byte of an encoded command show that a session or filler data (commandExtras) follows.
 const (
-	onceBit   = 0x80
-	extrasBit = 0x40
+	hasSessionFlag = 0x80
+	hasExtrasFlag  = 0x40
 )
 
-// arity holds, for each kind, the minimum number of arguments and the step in which more may follow (0 if none may).
-var arity = [opEnd]struct{ min, step int }{
+// opArity holds, for each kind, the minimum number of arguments and the step in which more may follow (0 if none may).
+var opArity = [opKindLimit]struct{ min, step int }{
 	opSet: {2, 0}, opSetNX: {2, 0}, opSetXX: {2, 0}, opDel: {1, 1}, opAppend: {2, 0}, opCAS: {3, 0}, opMSet: {2, 2},
 	opSession: {1, 0}, opGet: {1, 0}, opMGet: {1, 1}, opExists: {1, 1}, opStrlen: {1, 0}, opDBSize: {0, 0},
 }
@@ -73,10 +73,10 @@ func (k opKind) isRead() bool { return k >= opGet }
 
 // acceptsArgCount reports whether a command of this kind can have n arguments.
 func (k opKind) acceptsArgCount(n int) bool {
-	if k == 0 || k >= opEnd {
+	if k == 0 || k >= opKindLimit {
 		return false
 	}
-	a := arity[k]
+	a := opArity[k]
 	return n == a.min || (a.step > 0 && n > a.min && (n-a.min)%a.step == 0)
 }
 
@@ -103,17 +103,17 @@ func appendCommands(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 		o := &ops[i]
 		kind := byte(o.kind)
 		if o.session != nil {
-			kind |= onceBit
+			kind |= hasSessionFlag
 		}
-		if !x.empty() {
-			kind |= extrasBit
+		if !x.isEmpty() {
+			kind |= hasExtrasFlag
 		}
 		b = append(b, kind)
 		if o.session != nil {
 			b = binfmt.AppendBytes(b, o.session)
 			b = binary.AppendUvarint(b, o.seq)
 		}
-		if !x.empty() {
+		if !x.isEmpty() {
 			b = x.appendTo(b)
 		}
 		b = binary.AppendUvarint(b, uint64(len(o.args)))
@@ -153,12 +153,12 @@ func decodeCommands(b []byte, ops []op) ([]op, error) {
 	flat := make([][]byte, 0, 2*count)
 	for range count {
 		k := r.Byte()
-		o := op{kind: opKind(k &^ (onceBit | extrasBit))}
-		if k&onceBit != 0 {
+		o := op{kind: opKind(k &^ (hasSessionFlag | hasExtrasFlag))}
+		if k&hasSessionFlag != 0 {
 			o.session = r.Bytes()
 			o.seq = r.Uvarint()
 		}
-		if k&extrasBit != 0 {
+		if k&hasExtrasFlag != 0 {
 			skipExtras(&r)
 		}
 		nargs := r.Uvarint()

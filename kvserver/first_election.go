@@ -17,7 +17,7 @@ import (
 func (s *server) startFirstElections(ctx context.Context) error {
 	var own []*group
 	for _, g := range s.groups {
-		if (g.firstStart && g.initialLeader) || (len(g.voters()) == 1 && g.voters()[0].ID == s.c.ID) {
+		if (g.isFirstStart && g.isInitialLeader) || (len(g.voters()) == 1 && g.voters()[0].ID == s.cfg.ID) {
 			own = append(own, g)
 		}
 	}
@@ -57,7 +57,7 @@ func (g *group) campaignUntilLeaderKnown(ctx context.Context) error {
 // awaitPeers waits until all peers accept connections, or until a quorum does and one second has passed.
 func (s *server) awaitPeers(ctx context.Context, voters []Peer) {
 	start := time.Now()
-	missing := withoutPeer(voters, s.c.ID)
+	missing := withoutPeer(voters, s.cfg.ID)
 	retry := time.NewTicker(500 * time.Microsecond)
 	defer retry.Stop()
 	for {
@@ -83,7 +83,7 @@ func (s *server) awaitPeers(ctx context.Context, voters []Peer) {
 // the message with which a leader hands over.
 func (g *group) startElection() error {
 	req := &raft.TimeoutNowRequest{RPCHeader: g.reads.header}
-	err := g.trans.TimeoutNow(raft.ServerID(g.c.ID), raft.ServerAddress(g.c.Raft), req, &raft.TimeoutNowResponse{})
+	err := g.trans.TimeoutNow(raft.ServerID(g.cfg.ID), raft.ServerAddress(g.cfg.Raft), req, &raft.TimeoutNowResponse{})
 	if err != nil {
 		return fmt.Errorf("kick: %w", err)
 	}

@@ -18,18 +18,18 @@ import (
 // starts writes, and a writer goroutine, which replies to finished writes. So a shared connection can have several
 // batches of writes in flight. The reads that arrive while one batch of reads is served form the next batch.
 type frontEnd struct {
-	c      Config
-	table  commandTable
-	groups []*group
-	info   func() string
-	clock  *wallClock
-	tracer *stages.Recorder
-	cache  *readCache // simulates cache misses after a restart; nil if there are none
+	cfg      Config
+	table    commandTable
+	groups   []*group
+	infoText func() string
+	clock    *wallClock
+	tracer   *stages.Recorder
+	cache    *readCache // simulates cache misses after a restart; nil if there are none
 
 	// These count the open connections, and the connections accepted and rejected so far.
-	clients, accepted, rejected atomic.Int64
-	pending                     atomic.Int64 // number of command batches that have begun and are not yet answered
-	commands, failures          atomic.Uint64
+	openConns, acceptedConns, rejectedConns atomic.Int64
+	pendingBatches                          atomic.Int64 // number of command batches that have begun and are not yet answered
+	commandCount, errorReplies              atomic.Uint64
 
 	mu    sync.Mutex // guards conns and each connection's identity
 	conns map[*client]struct{}
@@ -67,20 +67,20 @@ func (f *frontEnd) serve(ctx context.Context, ln net.Listener) error {
 }
 
 func (f *frontEnd) accept(wg *sync.WaitGroup, conn net.Conn) {
-	if f.clients.Load() >= int64(f.c.MaxClients) {
-		f.rejected.Add(1)
+	if f.openConns.Load() >= int64(f.cfg.MaxClients) {
+		f.rejectedConns.Add(1)
 		io.WriteString(conn, "-ERR max number of clients reached\r\n")
 		conn.Close()
 		return
 	}
-	f.clients.Add(1)
+	f.openConns.Add(1)
 	cl := &client{
-		id: f.accepted.Add(1), conn: conn, connectedAt: time.Now(), in: resp.NewReader(conn), w: resp.NewWriter(conn),
-		runFinished: make(chan struct{}, 1), pendingShrank: make(chan struct{}, 1), readerDone: make(chan struct{}),
+		id: f.acceptedConns.Add(1), conn: conn, connectedAt: time.Now(), in: resp.NewReader(conn), w: resp.NewWriter(conn),
+		batchFinished: make(chan struct{}, 1), pendingShrank: make(chan struct{}, 1), readerDone: make(chan struct{}),
 	}
-	cl.readerRun.call = newCall(make(chan struct{}, 1))
+	cl.readerBatch.call = newCall(make(chan struct{}, 1))
 	// Stagger the sampling of lock times, so that many short connections are sampled at the same rate as a long one.
-	cl.readerRun.call.readBatches = uint(cl.id)
+	cl.readerBatch.call.readBatches = uint(cl.id)
 	f.mu.Lock()
 	f.conns[cl] = struct{}{}
 	f.mu.Unlock()
@@ -90,63 +90,63 @@ func (f *frontEnd) accept(wg *sync.WaitGroup, conn net.Conn) {
 
 // These constants limit one connection's unanswered writes: the number of batches, and their total size in bytes.
 const (
-	maxPending      = 64
-	maxPendingBytes = 2 * resp.MaxRequest
+	maxPendingBatches = 64
+	maxPendingBytes   = 2 * resp.MaxRequest
 )
 
 // maxBatchCommands is the largest number of pipelined commands that are executed together.
-const maxBurst = 512
+const maxBatchCommands = 512
 
 // A client holds the state of one client connection.
 type client struct {
 	id          int64
 	conn        net.Conn
 	connectedAt time.Time
-	identity
+	clientIdentity
 
 	// The following fields belong to the reader goroutine.
-	in         *resp.Reader
-	staleReads bool // set by READONLY: reads are served from the local state
-	inMulti    bool // the connection is between MULTI and EXEC
-	quit       bool
-	closed     bool       // the client has closed the connection
-	readerRun  commandRun // reused for the batches that the reader goroutine answers itself
-	cmds       []parsedCommand
+	in              *resp.Reader
+	allowStaleReads bool // set by READONLY: reads are served from the local state
+	inMulti         bool // the connection is between MULTI and EXEC
+	quit            bool
+	closed          bool         // the client has closed the connection
+	readerBatch     commandBatch // reused for the batches that the reader goroutine answers itself
+	cmds            []parsedCommand
 	// These trace timestamps record when the latest input was received, and when it was parsed.
-	received, parsed int64
+	receivedAt, parsedAt int64
 
 	wmu          sync.Mutex // guards w and traceRecords
 	w            *resp.Writer
 	traceRecords []stages.Record // trace records of the requests whose replies wait for the next flush
 
-	mu           sync.Mutex    // guards the following fields
-	pending      []*commandRun // unanswered batches of writes, in the order of arrival
-	pendingBytes int           // total size of the arguments in pending
-	freeRuns     []*commandRun
+	mu           sync.Mutex      // guards the following fields
+	pending      []*commandBatch // unanswered batches of writes, in the order of arrival
+	pendingBytes int             // total size of the arguments in pending
+	freeBatches  []*commandBatch
 
-	runFinished   chan struct{} // signaled when a batch in pending may have finished
+	batchFinished chan struct{} // signaled when a batch in pending may have finished
 	pendingShrank chan struct{} // signaled when pending has become shorter
 	readerDone    chan struct{} // closed by the reader when all commands are answered
 }
 
 // A commandBatch is a sequence of consecutive commands of a pipeline that are executed together.
-type commandRun struct {
-	class runClass
+type commandBatch struct {
+	class batchClass
 	group *group // the Raft group of the commands; for reads on several shards, the group of the first read
 	cmds  []parsedCommand
 	call  *call
 	bytes int // total size of the commands' arguments
 
-	refused []string // the error reply to the batch's reads on each shard; "" if they may proceed
+	refusals []string // the error reply to the batch's reads on each shard; "" if they may proceed
 
-	received, parsed int64 // trace timestamps of when the commands were received and parsed
+	receivedAt, parsedAt int64 // trace timestamps of when the commands were received and parsed
 }
 
 // A batchClass determines how a commandBatch is executed.
-type runClass uint8
+type batchClass uint8
 
 const (
-	classLocal runClass = iota // commands that this node answers without Raft
+	classLocal batchClass = iota // commands that this node answers without Raft
 	classRead
 	classWrite // writes, and any reads between them, which also go through the log
 )
@@ -157,22 +157,22 @@ func (f *frontEnd) readLoop(cl *client) {
 		err = cl.in.Fill()
 		cl.closed = err != nil
 		if !cl.closed {
-			cl.received = f.tracer.Now()
+			cl.receivedAt = f.tracer.Now()
 			err = f.serveBuffered(cl)
 		}
 		f.flush(cl)
 	}
-	if f.c.DropAbandoned && cl.closed {
-		cl.abandon()
+	if f.cfg.DropAbandoned && cl.closed {
+		cl.markWritesAbandoned()
 	}
-	cl.drain(0, 0)
+	cl.awaitPendingWrites(0, 0)
 	f.flush(cl)
 	close(cl.readerDone)
 	cl.conn.Close()
 	f.mu.Lock()
 	delete(f.conns, cl)
 	f.mu.Unlock()
-	f.clients.Add(-1)
+	f.openConns.Add(-1)
 }
 
 // serveBuffered executes all complete commands in the connection's input buffer.
@@ -180,14 +180,14 @@ func (f *frontEnd) serveBuffered(cl *client) error {
 	for !cl.quit {
 		var err error
 		cl.cmds = cl.cmds[:0]
-		for len(cl.cmds) < maxBurst && err == nil {
+		for len(cl.cmds) < maxBatchCommands && err == nil {
 			var args [][]byte
 			args, err = cl.in.Next()
 			if args == nil {
 				break
 			}
 			s := f.table.parse(args)
-			if cl.inMulti || (s.spec != nil && s.spec.txnControl) {
+			if cl.inMulti || (s.spec != nil && s.spec.isTxnControl) {
 				s = cl.trackTransaction(s)
 			}
 			if len(f.groups) > 1 {
@@ -195,15 +195,15 @@ func (f *frontEnd) serveBuffered(cl *client) error {
 			}
 			cl.cmds = append(cl.cmds, s)
 		}
-		cl.parsed = f.tracer.Now()
-		f.commands.Add(uint64(len(cl.cmds)))
+		cl.parsedAt = f.tracer.Now()
+		f.commandCount.Add(uint64(len(cl.cmds)))
 		if resp.IsProtocolError(err) {
 			cl.cmds = append(cl.cmds, parsedCommand{errReply: "ERR " + err.Error()})
 		}
 		for cmds := cl.cmds; len(cmds) > 0 && !cl.quit; {
-			cmds = cmds[f.executeRun(cl, cmds):]
+			cmds = cmds[f.executeBatch(cl, cmds):]
 		}
-		more := len(cl.cmds) >= maxBurst
+		more := len(cl.cmds) >= maxBatchCommands
 		clear(cl.cmds)
 		if !more || err != nil {
 			return err
@@ -217,30 +217,30 @@ func (f *frontEnd) serveBuffered(cl *client) error {
 //
 // The commands of one connection take effect in order, at least within a shard: writes are ordered by their position in
 // the log, and any other command waits for the writes before it.
-func (f *frontEnd) executeRun(cl *client, cmds []parsedCommand) (n int) {
-	local := cl.staleReads || f.c.Reads == "local"
-	n, class, shard := firstRun(cmds, local)
+func (f *frontEnd) executeBatch(cl *client, cmds []parsedCommand) (n int) {
+	local := cl.allowStaleReads || f.cfg.Reads == "local"
+	n, class, shard := firstBatch(cmds, local)
 	if class == classWrite {
-		cl.drain(maxPending-1, maxPendingBytes)
+		cl.awaitPendingWrites(maxPendingBatches-1, maxPendingBytes)
 		f.submitWrites(cl, f.groups[shard], cmds[:n])
 		return n
 	}
-	cl.drain(0, 0)
-	r := &cl.readerRun
+	cl.awaitPendingWrites(0, 0)
+	r := &cl.readerBatch
 	r.class = class
 	r.group = f.groups[shard]
-	r.refused = r.refused[:0]
+	r.refusals = r.refusals[:0]
 	r.cmds = cmds[:n]
-	r.received = cl.received
-	r.parsed = cl.parsed
-	r.call.fill(r.cmds)
+	r.receivedAt = cl.receivedAt
+	r.parsedAt = cl.parsedAt
+	r.call.reset(r.cmds)
 	r.call.times = stageTimes{queued: f.tracer.Now()}
 	if class == classRead && f.cache != nil {
 		f.awaitReadCache(r)
 	}
 	if class == classRead && !local {
-		f.pending.Add(1)
-		defer f.pending.Add(-1)
+		f.pendingBatches.Add(1)
+		defer f.pendingBatches.Add(-1)
 		f.confirmReads(r)
 		r.call.times.proposed = f.tracer.Now()
 	}
@@ -252,40 +252,40 @@ func (f *frontEnd) executeRun(cl *client, cmds []parsedCommand) (n int) {
 
 // submitWrites submits a batch of writes to the proposer. The writer goroutine sends the replies.
 func (f *frontEnd) submitWrites(cl *client, g *group, cmds []parsedCommand) {
-	r := cl.allocRun()
+	r := cl.allocBatch()
 	r.class = classWrite
 	r.group = g
 	r.cmds = append(r.cmds[:0], cmds...)
 	r.bytes = 0
-	r.received = cl.received
-	r.parsed = cl.parsed
+	r.receivedAt = cl.receivedAt
+	r.parsedAt = cl.parsedAt
 	for i := range cmds {
 		r.bytes += cmds[i].bytes
 	}
 	cl.in.Pin()
-	r.call.fill(r.cmds)
+	r.call.reset(r.cmds)
 	if refused := r.group.writes.submit(r.call); refused != "" {
 		r.call.fail(refused)
 	}
-	f.pending.Add(1)
+	f.pendingBatches.Add(1)
 	cl.mu.Lock()
 	cl.pending = append(cl.pending, r)
 	cl.pendingBytes += r.bytes
 	cl.mu.Unlock()
 	if r.call.finished.Load() { // the call may have finished before the batch was added to pending
-		trySignal(cl.runFinished)
+		trySignal(cl.batchFinished)
 	}
 }
 
 // firstBatch returns the length, class and shard of the batch of commands at the head of cmds. For reads on several
 // shards, shard is the shard of the first read.
-func firstRun(cmds []parsedCommand, local bool) (n int, c runClass, shard int) {
+func firstBatch(cmds []parsedCommand, local bool) (n int, c batchClass, shard int) {
 	several := false // whether the batch has reads on several shards, in which case no write can join it
 	for i := range cmds {
 		s := &cmds[i]
 		switch {
 		case s.errReply != "":
-		case s.spec.barrier:
+		case s.spec.runsAlone:
 			return max(n, 1), c, shard // a command that must run alone forms its own batch, of classLocal
 		case s.op.kind == 0:
 		case c == classRead && s.op.kind.isRead():
@@ -307,7 +307,7 @@ func firstRun(cmds []parsedCommand, local bool) (n int, c runClass, shard int) {
 }
 
 // reset prepares the call for reuse, and fills it with the operations of cmds.
-func (c *call) fill(cmds []parsedCommand) {
+func (c *call) reset(cmds []parsedCommand) {
 	c.ops = c.ops[:0]
 	c.shards = c.shards[:0]
 	c.finished.Store(false)
@@ -318,15 +318,15 @@ func (c *call) fill(cmds []parsedCommand) {
 			c.shards = append(c.shards, uint8(s.shard))
 		}
 	}
-	for len(c.res) < len(c.ops) {
-		c.res = append(c.res, result{})
+	for len(c.results) < len(c.ops) {
+		c.results = append(c.results, result{})
 	}
 }
 
 // fail sets every result of the call to the error text. No other goroutine may be using the call.
 func (c *call) fail(text string) {
 	for i := range c.ops {
-		c.res[i] = errorResult(text)
+		c.results[i] = errorResult(text)
 	}
 	c.finished.Store(true)
 }
@@ -335,7 +335,7 @@ func (c *call) fail(text string) {
 func (f *frontEnd) writeLoop(cl *client) {
 	for {
 		select {
-		case <-cl.runFinished:
+		case <-cl.batchFinished:
 		case <-cl.readerDone:
 			return
 		}
@@ -346,8 +346,8 @@ func (f *frontEnd) writeLoop(cl *client) {
 			cl.pending = append(cl.pending[:0], cl.pending[1:]...)
 			cl.pendingBytes -= r.bytes
 			cl.mu.Unlock()
-			cl.recycle(r)
-			f.pending.Add(-1)
+			cl.recycleBatch(r)
+			f.pendingBatches.Add(-1)
 		}
 		f.flushLocked(cl)
 		cl.wmu.Unlock()
@@ -356,30 +356,30 @@ func (f *frontEnd) writeLoop(cl *client) {
 }
 
 // writeReplies writes the replies of a finished batch. The caller holds cl.wmu.
-func (f *frontEnd) writeReplies(cl *client, r *commandRun) {
+func (f *frontEnd) writeReplies(cl *client, r *commandBatch) {
 	c := r.call
 	if r.class == classRead {
 		f.executeReads(r)
 	}
-	f.traceRun(cl, r)
+	f.traceBatch(cl, r)
 	for i := range r.cmds {
 		switch s := &r.cmds[i]; {
 		case s.errReply != "":
-			f.failures.Add(1)
+			f.errorReplies.Add(1)
 			cl.w.Fail(s.errReply)
 		case s.op.kind == 0:
 			s.spec.local(f, cl.w, cl, s.args)
 		default:
-			res := &c.res[s.opIndex]
-			if res.code == resFail {
-				res.s = withSlot(res.s, &s.op)
+			res := &c.results[s.opIndex]
+			if res.code == resError {
+				res.text = withSlot(res.text, &s.op)
 			}
-			if s.spec.writeReply != nil && res.code != resFail {
+			if s.spec.writeReply != nil && res.code != resError {
 				s.spec.writeReply(cl.w, res)
 			} else {
 				f.writeResult(cl.w, res)
 			}
-			c.res[s.opIndex] = result{}
+			c.results[s.opIndex] = result{}
 		}
 	}
 	clear(r.cmds)
@@ -393,42 +393,42 @@ func (f *frontEnd) writeResult(w *resp.Writer, r *result) {
 	case resNil:
 		w.Null()
 	case resInt:
-		w.Number(r.n)
+		w.Number(r.number)
 	case resBulk:
-		w.Bulk(r.s)
+		w.Bulk(r.text)
 	case resList:
 		w.Array(len(r.list))
 		for i := range r.list {
 			f.writeResult(w, &r.list[i])
 		}
 	default:
-		f.failures.Add(1)
-		w.Fail(r.s)
+		f.errorReplies.Add(1)
+		w.Fail(r.text)
 	}
 }
 
 // allocBatch returns a recycled commandBatch, or a new one.
-func (cl *client) allocRun() *commandRun {
+func (cl *client) allocBatch() *commandBatch {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
-	if n := len(cl.freeRuns); n > 0 {
-		r := cl.freeRuns[n-1]
-		cl.freeRuns = cl.freeRuns[:n-1]
+	if n := len(cl.freeBatches); n > 0 {
+		r := cl.freeBatches[n-1]
+		cl.freeBatches = cl.freeBatches[:n-1]
 		return r
 	}
-	return &commandRun{call: newCall(cl.runFinished)}
+	return &commandBatch{call: newCall(cl.batchFinished)}
 }
 
-func (cl *client) recycle(r *commandRun) {
-	if cap(r.cmds) > maxBurst/8 {
+func (cl *client) recycleBatch(r *commandBatch) {
+	if cap(r.cmds) > maxBatchCommands/8 {
 		return // do not keep the memory of one long pipeline for the life of the connection
 	}
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
-	cl.freeRuns = append(cl.freeRuns, r)
+	cl.freeBatches = append(cl.freeBatches, r)
 }
 
-func (cl *client) oldestPending() *commandRun {
+func (cl *client) oldestPending() *commandBatch {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if len(cl.pending) == 0 {
@@ -439,7 +439,7 @@ func (cl *client) oldestPending() *commandRun {
 
 // awaitPendingWrites waits until at most n batches of writes are pending and they hold at most the given number of
 // bytes. It always returns, because the proposer answers every write within Config.Timeout.
-func (cl *client) drain(n, bytes int) {
+func (cl *client) awaitPendingWrites(n, bytes int) {
 	for {
 		cl.mu.Lock()
 		enough := len(cl.pending) <= n && cl.pendingBytes <= bytes
@@ -474,13 +474,13 @@ func (f *frontEnd) flushLocked(cl *client) {
 
 // traceBatch creates trace records with the stage times of a batch's commands, and keeps them until the replies are
 // sent. The caller holds cl.wmu.
-func (f *frontEnd) traceRun(cl *client, r *commandRun) {
+func (f *frontEnd) traceBatch(cl *client, r *commandBatch) {
 	if len(r.call.ops) == 0 || f.tracer == nil {
 		return
 	}
 	at := &r.call.times
 	now := f.tracer.Now()
-	keep, slow := f.tracer.Wants(now-r.received, len(r.call.ops))
+	keep, slow := f.tracer.Wants(now-r.receivedAt, len(r.call.ops))
 	if !keep {
 		return
 	}
@@ -503,7 +503,7 @@ func (f *frontEnd) traceRun(cl *client, r *commandRun) {
 			N: uint32(cl.id),
 			A: stages.Hash(o.args[0], value), B: at.index,
 			T: [...]int64{
-				stages.Received: r.received, stages.Parsed: r.parsed, stages.Queued: at.queued,
+				stages.Received: r.receivedAt, stages.Parsed: r.parsedAt, stages.Queued: at.queued,
 				stages.Proposed: at.proposed,
 				stages.Locking:  at.locking, stages.Locked: at.locked, stages.Answered: at.answered,
 				stages.Encoding: now, stages.Sent: 0,

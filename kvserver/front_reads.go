@@ -4,20 +4,20 @@ import "slices"
 
 // confirmReads waits until the reads of a batch may be served from the local state, or records in the batch why they
 // may not. It confirms the leadership of all shards concurrently.
-func (f *frontEnd) confirmReads(r *commandRun) {
+func (f *frontEnd) confirmReads(r *commandBatch) {
 	c := r.call
 	first := c.shards[0]
 	if len(f.groups) == 1 || !slices.ContainsFunc(c.shards, func(s uint8) bool { return s != first }) {
-		s := pendingOp{c: c, gen: c.begin(1)}
+		s := pendingOp{call: c, generation: c.begin(1)}
 		if now, refused := r.group.reads.confirm(s); refused != "" {
-			c.res[0] = errorResult(refused)
+			c.results[0] = errorResult(refused)
 		} else if !now {
 			<-c.notify
 		} else {
-			c.res[0] = okResult
+			c.results[0] = okResult
 		}
-		if c.res[0].code == resFail {
-			r.refuse(int(first), c.res[0].s, len(f.groups))
+		if c.results[0].code == resError {
+			r.refuseReads(int(first), c.results[0].text, len(f.groups))
 		}
 		return
 	}
@@ -29,7 +29,7 @@ func (f *frontEnd) confirmReads(r *commandRun) {
 	}
 	gen := c.begin(len(shards))
 	for i, shard := range shards {
-		s := pendingOp{c: c, gen: gen, i: i}
+		s := pendingOp{call: c, generation: gen, opIndex: i}
 		if now, refused := f.groups[shard].reads.confirm(s); refused != "" {
 			s.answer(errorResult(refused))
 		} else if now {
@@ -38,22 +38,22 @@ func (f *frontEnd) confirmReads(r *commandRun) {
 	}
 	<-c.notify
 	for i, shard := range shards {
-		if c.res[i].code == resFail {
-			r.refuse(int(shard), c.res[i].s, len(f.groups))
+		if c.results[i].code == resError {
+			r.refuseReads(int(shard), c.results[i].text, len(f.groups))
 		}
 	}
 }
 
 // refuseReads records the error reply to the batch's reads on a shard.
-func (r *commandRun) refuse(shard int, why string, shards int) {
-	for len(r.refused) < shards {
-		r.refused = append(r.refused, "")
+func (r *commandBatch) refuseReads(shard int, why string, shards int) {
+	for len(r.refusals) < shards {
+		r.refusals = append(r.refusals, "")
 	}
-	r.refused[shard] = why
+	r.refusals[shard] = why
 }
 
 // executeReads computes the results of a batch of reads from the local state of their shards.
-func (f *frontEnd) executeReads(r *commandRun) {
+func (f *frontEnd) executeReads(r *commandBatch) {
 	c := r.call
 	c.times.locking = f.tracer.Now()
 	waited := int64(0)
@@ -65,17 +65,17 @@ func (f *frontEnd) executeReads(r *commandRun) {
 			to++
 		}
 		ops := c.ops[from:to]
-		res := c.res[from:to]
+		res := c.results[from:to]
 		from = to
-		if len(r.refused) > 0 && r.refused[shard] != "" {
+		if len(r.refusals) > 0 && r.refusals[shard] != "" {
 			for i := range res {
-				res[i] = errorResult(r.refused[shard])
+				res[i] = errorResult(r.refusals[shard])
 			}
 			continue
 		}
 		g := f.groups[shard]
 		waited += g.fsm.read(ops, res, timed)
-		if f.c.Bug == bugDirtyRead {
+		if f.cfg.Bug == bugDirtyRead {
 			g.writes.readDirty(ops, res)
 		}
 	}

@@ -18,7 +18,7 @@ func FuzzServeCommands(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {
-		c := dialClient(t, k.conf[0].Client)
+		c := dialClient(t, k.configs[0].Client)
 		defer c.conn.Close()
 		go func() {
 			c.conn.Write(in)
@@ -27,13 +27,13 @@ func FuzzServeCommands(f *testing.F) {
 		if _, err := io.Copy(io.Discard, c.conn); err != nil && !strings.Contains(err.Error(), "reset") {
 			t.Errorf("after %q: %v", in, err)
 		}
-		other := dialClient(t, k.conf[0].Client)
+		other := dialClient(t, k.configs[0].Client)
 		defer other.conn.Close()
 		other.mustReply("PONG", "PING")
 	})
 }
 
-func TestProtocolErrorEndsTheConnection(t *testing.T) {
+func TestRedisProtocolErrorClosesConnection(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	for in, want := range map[string]string{
 		"SET k v\r\n*9000000000000000000\r\n":   "+OK\r\n-ERR Protocol error: invalid multibulk length\r\n",

@@ -17,21 +17,21 @@ import (
 
 // A result is the outcome of a command, before it is encoded as a reply.
 type result struct {
-	code resultCode
-	n    int64
-	s    string
-	list []result
+	code   resultCode
+	number int64
+	text   string
+	list   []result
 }
 
 type resultCode uint8
 
 const (
-	resOK   resultCode = 1 + iota // the reply is +OK
-	resNil                        // the reply is null
-	resInt                        // the reply is the integer result.number
-	resBulk                       // the reply is the string result.text
-	resList                       // the reply is the array result.list
-	resFail                       // the reply is the error result.text, which includes its prefix, such as ERR
+	resOK    resultCode = 1 + iota // the reply is +OK
+	resNil                         // the reply is null
+	resInt                         // the reply is the integer result.number
+	resBulk                        // the reply is the string result.text
+	resList                        // the reply is the array result.list
+	resError                       // the reply is the error result.text, which includes its prefix, such as ERR
 )
 
 var (
@@ -39,9 +39,9 @@ var (
 	nilResult = result{code: resNil}
 )
 
-func intResult(n int) result         { return result{code: resInt, n: int64(n)} }
-func bulkResult(s string) result     { return result{code: resBulk, s: s} }
-func errorResult(text string) result { return result{code: resFail, s: text} }
+func intResult(n int) result         { return result{code: resInt, number: int64(n)} }
+func bulkResult(s string) result     { return result{code: resBulk, text: s} }
+func errorResult(text string) result { return result{code: resError, text: text} }
 
 // An fsm is the replicated state machine of one shard. Raft calls Apply, ApplyBatch, Snapshot and Restore from one
 // goroutine. Reads come from many goroutines.
@@ -49,10 +49,10 @@ type fsm struct {
 	keys  keyspace.Map
 	locks *locks // synchronize access to keys between the applying goroutine and readers
 
-	mu        sync.Mutex // held while the state changes, and while a stateView is created or released
-	sessions  sessions
-	applied   uint64 // index of the last entry that this state machine has applied
-	openViews int    // number of stateViews that have not been released
+	mu           sync.Mutex // held while the state changes, and while a stateView is created or released
+	sessions     sessions
+	appliedIndex uint64 // index of the last entry that this state machine has applied
+	openViews    int    // number of stateViews that have not been released
 
 	ops       []op  // scratch space of Raft's goroutine: the commands of the current batch
 	entryEnds []int // scratch space: for each entry of the batch, the index in ops at which it ends
@@ -67,7 +67,7 @@ var _ raft.BatchingFSM = (*fsm)(nil)
 // newFSM returns an empty state machine. It uses only c.Lock and c.LockShards.
 func newFSM(c Config) *fsm {
 	f := &fsm{locks: newLocks(c), sessions: newSessions(), codec: &codecState{}}
-	if seed := maphash.MakeSeed(); c.Lock == lockFree {
+	if seed := maphash.MakeSeed(); c.Lock == lockModeLockFree {
 		f.keys = keyspace.NewTrie(seed)
 	} else {
 		f.keys = keyspace.NewPartedMap(seed)
@@ -93,7 +93,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		f.tracer.Note(&stages.Record{
 			Kind: stages.Apply, Group: f.group, Peer: stages.NoPeer, A: logs[0].Index, B: logs[len(logs)-1].Index,
 			T: [9]int64{
-				stages.ApplyBegun: begun, stages.ApplyDecoded: decoded, stages.ApplyLocked: decoded + t.waited,
+				stages.ApplyBegun: begun, stages.ApplyDecoded: decoded, stages.ApplyLocked: decoded + t.waitedNS,
 				stages.ApplyDone: f.tracer.Now(),
 			},
 		})
@@ -111,7 +111,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			}
 			out[i] = res
 		}
-		f.applied = l.Index
+		f.appliedIndex = l.Index
 	}
 	clear(f.ops) // do not keep the entries' bytes alive
 	return out
@@ -136,14 +136,14 @@ func (f *fsm) decode(logs []*raft.Log) {
 // applyInSection applies one command within a critical section. In the lock mode "sharded", it takes the locks of the
 // command's keys.
 func (f *fsm) applyInSection(t *criticalSection, o *op) result {
-	if f.locks.mode != lockSharded {
+	if f.locks.mode != lockModeSharded {
 		r := f.apply(o)
 		f.keys.Done()
 		return r
 	}
-	set := f.lockSet(o)
+	set := f.locksFor(o)
 	if f.bugs.bug != "" {
-		set = f.locks.all() // a planted bug may touch any key
+		set = f.locks.allShardLocks() // a planted bug may touch any key
 	}
 	f.locks.lock(t, set)
 	defer f.locks.unlock(t, set)
@@ -153,7 +153,7 @@ func (f *fsm) applyInSection(t *criticalSection, o *op) result {
 }
 
 // locksFor returns the set of locks that protect a command's keys.
-func (f *fsm) lockSet(o *op) (set lockSet) {
+func (f *fsm) locksFor(o *op) (set lockSet) {
 	step := 1
 	switch o.kind {
 	case opSession, opDBSize:
@@ -178,7 +178,7 @@ func (f *fsm) apply(o *op) result {
 		}
 	}
 	if o.session != nil {
-		return f.sessions.once(o.session, o.seq, func() result { return f.execute(o) })
+		return f.sessions.executeOnce(o.session, o.seq, func() result { return f.execute(o) })
 	}
 	return f.execute(o)
 }
@@ -215,7 +215,7 @@ func (f *fsm) execute(o *op) result {
 		switch {
 		case !exists:
 			return result{code: resList, list: []result{intResult(0), nilResult}}
-		case old != string(a[1]) && f.bugs.bug != bugBlindCAS:
+		case old != string(a[1]) && f.bugs.bug != bugCASIgnoresExpected:
 			return result{code: resList, list: []result{intResult(0), bulkResult(old)}}
 		}
 		f.keys.Set(a[0], string(a[2]))
@@ -228,11 +228,11 @@ func (f *fsm) execute(o *op) result {
 	case opSession:
 		return intResult(int(f.sessions.open(string(a[0]))))
 	}
-	return query(f.keys, o)
+	return executeRead(f.keys, o)
 }
 
 // executeRead returns the result of a read command. The caller holds the locks that the read needs.
-func query(from keyspace.Reader, o *op) result {
+func executeRead(from keyspace.Reader, o *op) result {
 	switch o.kind {
 	case opGet:
 		if v, exists := from.Get(o.args[0]); exists {
@@ -269,18 +269,18 @@ func query(from keyspace.Reader, o *op) result {
 // also records how long it held the locks. The caller should set timed in one of every readSampleRate calls.
 func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 	t := f.locks.beginRead(timed)
-	defer func() { f.locks.end(&t); waited = t.waited }()
+	defer func() { f.locks.end(&t); waited = t.waitedNS }()
 	from := f.keys.Reader()
-	if f.locks.mode != lockSharded {
+	if f.locks.mode != lockModeSharded {
 		for i := range ops {
-			res[i] = query(from, &ops[i])
+			res[i] = executeRead(from, &ops[i])
 		}
 		return
 	}
 	for i := range ops {
-		set := f.lockSet(&ops[i])
+		set := f.locksFor(&ops[i])
 		f.locks.lock(&t, set)
-		res[i] = query(from, &ops[i])
+		res[i] = executeRead(from, &ops[i])
 		f.locks.unlock(&t, set)
 	}
 	return
@@ -288,17 +288,17 @@ func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 
 // A stateView is an immutable view of the state at one instant. It must be released.
 type stateView struct {
-	keys     keyspace.Frozen
-	sessions []session
-	applied  uint64
-	release  func()
+	keys         keyspace.Frozen
+	sessions     []session
+	appliedIndex uint64
+	release      func()
 }
 
-func (f *fsm) view() *stateView {
+func (f *fsm) newView() *stateView {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.keys.Publish()
-	v := &stateView{keys: f.keys.Freeze(), sessions: f.sessions.copy(), applied: f.applied}
+	v := &stateView{keys: f.keys.Freeze(), sessions: f.sessions.copy(), appliedIndex: f.appliedIndex}
 	f.openViews++
 	v.release = sync.OnceFunc(func() {
 		f.mu.Lock()
@@ -332,24 +332,24 @@ func (v *stateView) hash() (digest [sha256.Size]byte) {
 }
 
 // Snapshot implements [raft.FSM].
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return f.dropRecentWrites(f.view()), nil }
+func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return f.dropRecentWrites(f.newView()), nil }
 
 // Restore implements [raft.FSM]. On error the state is unchanged.
 func (f *fsm) Restore(from io.ReadCloser) error {
 	defer from.Close()
 	fresh := f.newEmpty()
-	if err := fresh.load(from); err != nil {
+	if err := fresh.loadSnapshot(from); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
 	t := f.locks.beginApply(&f.mu)
 	defer f.mu.Unlock()
 	defer f.locks.end(&t)
-	all := f.locks.all()
+	all := f.locks.allShardLocks()
 	f.locks.lock(&t, all)
 	defer f.locks.unlock(&t, all)
 	f.keys.Replace(fresh.keys)
 	f.sessions = fresh.sessions
-	f.applied = fresh.applied
+	f.appliedIndex = fresh.appliedIndex
 	return nil
 }
 

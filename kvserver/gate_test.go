@@ -15,49 +15,49 @@ import (
 
 // A faultyLink wraps one node's transport. It can fail the node's messages to chosen peers, and delay the responses to
 // messages that were delivered.
-type gate struct {
-	peerLink
+type faultyLink struct {
+	peerTransport
 	mu               sync.Mutex
-	cutOff           map[raft.ServerID]bool
+	blockedPeers     map[raft.ServerID]bool
 	releaseResponses chan struct{} // if not nil, responses are delayed until it is closed
 	heldResponses    int
 }
 
 // faultyLinks holds the faultyLink of each node, by node id.
-type gates map[string]*gate
+type faultyLinks map[string]*faultyLink
 
-func (g gates) wrap(id string, l peerLink) peerLink {
-	g[id] = &gate{peerLink: l, cutOff: map[raft.ServerID]bool{}}
+func (g faultyLinks) wrap(id string, l peerTransport) peerTransport {
+	g[id] = &faultyLink{peerTransport: l, blockedPeers: map[raft.ServerID]bool{}}
 	return g[id]
 }
 
 // isolate partitions node id from all others, in both directions.
-func (g gates) isolate(id string) {
+func (g faultyLinks) isolate(id string) {
 	for _, from := range sortedKeys(g) {
 		for _, to := range sortedKeys(g) {
 			if from != to && (from == id || to == id) {
-				g[from].setCutOff(raft.ServerID(to), true)
+				g[from].setBlocked(raft.ServerID(to), true)
 			}
 		}
 	}
 }
 
-func (g gates) heal() {
+func (g faultyLinks) heal() {
 	for from := range g {
 		for to := range g {
-			g[from].setCutOff(raft.ServerID(to), false)
+			g[from].setBlocked(raft.ServerID(to), false)
 		}
 	}
 }
 
-func (g *gate) setCutOff(to raft.ServerID, cut bool) {
+func (g *faultyLink) setBlocked(to raft.ServerID, cut bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.cutOff[to] = cut
+	g.blockedPeers[to] = cut
 }
 
 // holdResponses delays the responses to all later messages until release is called.
-func (g *gate) holdResponses() (release func()) {
+func (g *faultyLink) holdResponses() (release func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.releaseResponses = make(chan struct{})
@@ -69,21 +69,21 @@ func (g *gate) holdResponses() (release func()) {
 	})
 }
 
-func (g *gate) heldCount() int {
+func (g *faultyLink) heldCount() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.heldResponses
 }
 
-var errCut = errors.New("cut")
+var errPartitioned = errors.New("cut")
 
 // forward calls send unless the peer is blocked, and delays the response while holdResponses is in effect.
-func (g *gate) forward(to raft.ServerID, send func() error) error {
+func (g *faultyLink) forward(to raft.ServerID, send func() error) error {
 	g.mu.Lock()
-	cut, hold := g.cutOff[to], g.releaseResponses
+	cut, hold := g.blockedPeers[to], g.releaseResponses
 	g.mu.Unlock()
 	if cut {
-		return errCut
+		return errPartitioned
 	}
 	err := send()
 	if hold != nil {
@@ -95,50 +95,50 @@ func (g *gate) forward(to raft.ServerID, send func() error) error {
 	return err
 }
 
-func (g *gate) AppendEntries(
+func (g *faultyLink) AppendEntries(
 	id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
 ) error {
-	return g.forward(id, func() error { return g.peerLink.AppendEntries(id, a, q, r) })
+	return g.forward(id, func() error { return g.peerTransport.AppendEntries(id, a, q, r) })
 }
 
-func (g *gate) RequestVote(
+func (g *faultyLink) RequestVote(
 	id raft.ServerID, a raft.ServerAddress, q *raft.RequestVoteRequest, r *raft.RequestVoteResponse,
 ) error {
-	return g.forward(id, func() error { return g.peerLink.RequestVote(id, a, q, r) })
+	return g.forward(id, func() error { return g.peerTransport.RequestVote(id, a, q, r) })
 }
 
-func (g *gate) RequestPreVote(
+func (g *faultyLink) RequestPreVote(
 	id raft.ServerID, a raft.ServerAddress, q *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse,
 ) error {
-	return g.forward(id, func() error { return g.peerLink.RequestPreVote(id, a, q, r) })
+	return g.forward(id, func() error { return g.peerTransport.RequestPreVote(id, a, q, r) })
 }
 
-func (g *gate) InstallSnapshot(
+func (g *faultyLink) InstallSnapshot(
 	id raft.ServerID, a raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	return g.forward(id, func() error { return g.peerLink.InstallSnapshot(id, a, q, r, data) })
+	return g.forward(id, func() error { return g.peerTransport.InstallSnapshot(id, a, q, r, data) })
 }
 
 // AppendEntriesPipeline refuses pipelining, so that Raft sends all entries through AppendEntries.
-func (g *gate) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+func (g *faultyLink) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// stableLeaderConfig sets long Raft timeouts, so that an isolated leader stays the leader for the length of a test.
-func stableLeaderConfig(c *Config) {
+// configureStableLeader sets long Raft timeouts, so that an isolated leader stays the leader for the length of a test.
+func configureStableLeader(c *Config) {
 	c.Log = "memory"
 	c.Heartbeat, c.Election, c.Lease = Duration(4*time.Second), Duration(4*time.Second), Duration(4*time.Second)
 	c.Timeout = Duration(700 * time.Millisecond)
 }
 
-// TestReadIsNotServedByAnOldHeartbeat deposes a leader without its noticing, while responses to its earlier messages
+// TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat deposes a leader without its noticing, while responses to its earlier messages
 // are still in flight. When they arrive, Raft's own VerifyLeader accepts them as proof of leadership.
-func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
+func TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat(t *testing.T) {
 	t.Parallel()
-	g := gates{}
-	k := startCluster(t, 3, stableLeaderConfig, g.wrap)
-	old := k.leader()
-	oldID := k.conf[old].ID
+	g := faultyLinks{}
+	k := startCluster(t, 3, configureStableLeader, g.wrap)
+	old := k.waitForLeader()
+	oldID := k.configs[old].ID
 	k.dial(old).mustReply("OK", "SET", "k", "old")
 
 	// A read begins while the node is still the leader. Its heartbeats are accepted, but the responses are delayed.
@@ -153,14 +153,14 @@ func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 	// Then the others elect a new leader, which acknowledges a write.
 	g.isolate(oldID)
 	successor := (old + 1) % 3
-	if err := k.nodes[successor].s.groups[0].startElection(); err != nil {
+	if err := k.nodes[successor].srv.groups[0].startElection(); err != nil {
 		t.Fatal(err)
 	}
-	if got := k.leader(old); got != successor {
+	if got := k.waitForLeader(old); got != successor {
 		t.Fatalf("node %d leads, want %d", got, successor)
 	}
 	k.dial(successor).mustReply("OK", "SET", "k", "new")
-	if st := k.nodes[old].s.status(); st.Role != "leader" {
+	if st := k.nodes[old].srv.status(); st.Role != "leader" {
 		t.Fatalf("the deposed node is %s, want one that believes to lead", st.Role)
 	}
 
@@ -168,9 +168,9 @@ func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 	late := make(chan string, 1)
 	lateClient := k.dial(old)
 	go func() { late <- lateClient.do("GET", "k") }()
-	naive := k.nodes[old].s.groups[0].raft.VerifyLeader()
+	naive := k.nodes[old].srv.groups[0].raft.VerifyLeader()
 	eventually(t, "waiting read", func() bool {
-		f := k.nodes[old].s.groups[0].reads
+		f := k.nodes[old].srv.groups[0].reads
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		return len(f.waiting) == 2
@@ -183,24 +183,24 @@ func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 	} else {
 		t.Log("VerifyLeader = nil on the deposed leader: the naive way would have served the old value")
 	}
-	if got := <-early; got != `"old"` && !isError(got, "UNAVAIL", "MOVED") {
+	if got := <-early; got != `"old"` && !isErrorReply(got, "UNAVAIL", "MOVED") {
 		t.Errorf("read that began before the write = %s, want the old value or a refusal", got)
 	}
-	if got := <-late; !isError(got, "UNAVAIL", "MOVED") {
+	if got := <-late; !isErrorReply(got, "UNAVAIL", "MOVED") {
 		t.Errorf("read that began after the write = %s, want a refusal", got)
 	}
 }
 
-// TestStoppingLeaderRefusesReads sends a read after the leader has begun to shut down. If the read were queued, it
+// TestLeaderRefusesReadsDuringShutdown sends a read after the leader has begun to shut down. If the read were queued, it
 // would never be answered, and the server would never exit.
-func TestStoppingLeaderRefusesReads(t *testing.T) {
-	g := gates{}
-	k := startCluster(t, 3, stableLeaderConfig, g.wrap)
-	leader := k.leader()
+func TestLeaderRefusesReadsDuringShutdown(t *testing.T) {
+	g := faultyLinks{}
+	k := startCluster(t, 3, configureStableLeader, g.wrap)
+	leader := k.waitForLeader()
 	c := k.dial(leader)
 	c.mustReply("OK", "SET", "k", "v")
-	k.nodes[leader].s.groups[0].reads.shutdown()
-	if got := c.do("GET", "k"); !isError(got, "UNAVAIL") {
+	k.nodes[leader].srv.groups[0].reads.shutdown()
+	if got := c.do("GET", "k"); !isErrorReply(got, "UNAVAIL") {
 		t.Errorf("a read after the server began to stop = %s, want a refusal", got)
 	}
 }
@@ -208,11 +208,11 @@ func TestStoppingLeaderRefusesReads(t *testing.T) {
 // TestCanceledProposerLeavesWritesQueued checks that a proposer whose context has ended takes no write from its queue,
 // where the shutdown will refuse it.
 func TestCanceledProposerLeavesWritesQueued(t *testing.T) {
-	s := startCluster(t, 1, stableLeaderConfig, nil).nodes[0].s
+	s := startCluster(t, 1, configureStableLeader, nil).nodes[0].srv
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	p, c := newProposer(nil, s.c, s.codec, nil), &call{ops: make([]op, 1), res: make([]result, 1)}
-	p.queue = []pendingOp{{c: c, gen: c.begin(1)}}
+	p, c := newProposer(nil, s.cfg, s.codec, nil), &call{ops: make([]op, 1), results: make([]result, 1)}
+	p.queue = []pendingOp{{call: c, generation: c.begin(1)}}
 	for range 20 { // repeat, because select picks at random between the canceled context and the wake-up
 		trySignal(p.wake)
 		p.run(canceled)
@@ -222,7 +222,7 @@ func TestCanceledProposerLeavesWritesQueued(t *testing.T) {
 	}
 }
 
-func isError(reply string, words ...string) bool {
+func isErrorReply(reply string, words ...string) bool {
 	for _, w := range words {
 		if strings.HasPrefix(reply, "(error) "+w) {
 			return true
@@ -231,68 +231,68 @@ func isError(reply string, words ...string) bool {
 	return false
 }
 
-// TestRepliesOfPartitionedLeader checks the errors that an isolated leader returns, and its redirect after the
+// TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing checks the errors that an isolated leader returns, and its redirect after the
 // partition heals.
-func TestRepliesOfPartitionedLeader(t *testing.T) {
+func TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing(t *testing.T) {
 	t.Parallel()
-	g := gates{}
+	g := faultyLinks{}
 	k := startCluster(t, 3, func(c *Config) {
 		c.Log = "memory"
 		c.Heartbeat, c.Election, c.Lease = Duration(600*time.Millisecond), Duration(600*time.Millisecond), Duration(300*time.Millisecond)
 	}, g.wrap)
-	old := k.leader()
+	old := k.waitForLeader()
 	c := k.dial(old)
 	c.mustReply("OK", "SET", "k", "1")
 
-	g.isolate(k.conf[old].ID)
-	if got := c.do("SET", "k", "2"); !isError(got, "UNKNOWN leadership lost") {
+	g.isolate(k.configs[old].ID)
+	if got := c.do("SET", "k", "2"); !isErrorReply(got, "UNKNOWN leadership lost") {
 		t.Errorf("write whose leader lost its quorum = %s, want UNKNOWN", got)
 	}
-	if got := c.do("SET", "k", "3"); !isError(got, "UNAVAIL no leader is known") {
+	if got := c.do("SET", "k", "3"); !isErrorReply(got, "UNAVAIL no leader is known") {
 		t.Errorf("write to a node that knows no leader = %s, want UNAVAIL", got)
 	}
-	if got := c.do("GET", "k"); !isError(got, "UNAVAIL no leader is known") {
+	if got := c.do("GET", "k"); !isErrorReply(got, "UNAVAIL no leader is known") {
 		t.Errorf("read from a node that knows no leader = %s, want UNAVAIL", got)
 	}
-	successor := k.leader(old)
+	successor := k.waitForLeader(old)
 	c2 := k.dial(successor)
 	c2.mustReply(`"1"`, "GET", "k")
 	c2.mustReply("OK", "SET", "k", "4")
 
 	g.heal()
-	want := movedReply("k", k.conf[successor].Client)
+	want := movedReply("k", k.configs[successor].Client)
 	eventually(t, "redirect from the deposed leader",
-		func() bool { return c.do("SET", "k", "5") == want || k.leader() != successor })
-	k.dial(k.leader()).mustReply(`"4"`, "GET", "k")
+		func() bool { return c.do("SET", "k", "5") == want || k.waitForLeader() != successor })
+	k.dial(k.waitForLeader()).mustReply(`"4"`, "GET", "k")
 }
 
 // TestTimedOutWriteIsUnknownIfProposedAndRefusedIfQueued keeps a leader from committing an entry until Config.Timeout
 // has passed.
-func TestExpiredWrites(t *testing.T) {
+func TestTimedOutWriteIsUnknownIfProposedAndRefusedIfQueued(t *testing.T) {
 	t.Parallel()
-	g := gates{}
-	k := startCluster(t, 3, stableLeaderConfig, g.wrap)
-	lead := k.leader()
-	g.isolate(k.conf[lead].ID)
+	g := faultyLinks{}
+	k := startCluster(t, 3, configureStableLeader, g.wrap)
+	lead := k.waitForLeader()
+	g.isolate(k.configs[lead].ID)
 	first, second := make(chan string, 1), make(chan string, 1)
 	c1, c2 := k.dial(lead), k.dial(lead)
 	go func() { first <- c1.do("SET", "a", "1") }()
 	eventually(t, "entry in flight", func() bool {
-		p := k.nodes[lead].s.groups[0].writes
+		p := k.nodes[lead].srv.groups[0].writes
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return len(p.inflight) == 1
 	})
 	go func() { second <- c2.do("SET", "b", "1") }()
-	if got := <-first; !isError(got, "UNKNOWN no answer from a quorum") {
+	if got := <-first; !isErrorReply(got, "UNKNOWN no answer from a quorum") {
 		t.Errorf("write in flight = %s, want UNKNOWN", got)
 	}
-	if got := <-second; !isError(got, "UNAVAIL waited") {
+	if got := <-second; !isErrorReply(got, "UNAVAIL waited") {
 		t.Errorf("write in the queue = %s, want UNAVAIL", got)
 	}
 	g.heal()
 	// The write that was in flight can commit now. The write that was refused from the queue must never be applied.
-	c := k.dial(k.leader())
+	c := k.dial(k.waitForLeader())
 	eventually(t, "first write", func() bool { return c.do("GET", "a") == `"1"` })
 	c.mustReply("(nil)", "GET", "b")
 	// A connection whose command timed out must still work.

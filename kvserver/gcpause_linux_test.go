@@ -12,7 +12,7 @@ import (
 
 // TestStopTheWorldPausesForRequestedTimeWithAnyGOMAXPROCS runs in a child process, because a process whose pause never
 // ends could not report the failure.
-func TestStopTheWorldWithAnyGOMAXPROCS(t *testing.T) {
+func TestStopTheWorldPausesForRequestedTimeWithAnyGOMAXPROCS(t *testing.T) {
 	const requested, childEnv = 30 * time.Millisecond, "BROWNOUT_TEST_STOPPED_WORLD"
 	if os.Getenv(childEnv) != "" {
 		procs := runtime.GOMAXPROCS(0)

@@ -30,20 +30,20 @@ type StormRequest struct {
 }
 
 const (
-	maxBallast = 64 << 30
-	gcOff      = -1 // the GOGC value that disables the garbage collector
+	maxBallastBytes = 64 << 30
+	gcOff           = -1 // the GOGC value that disables the garbage collector
 )
 
-// serve handles POST /fault/gcstorm.
-func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
+// handleFaultRequest handles POST /fault/gcstorm.
+func (g *gcStorm) handleFaultRequest(_ context.Context, in json.RawMessage) (any, error) {
 	var req StormRequest
 	if err := json.Unmarshal(in, &req); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
 	}
-	if req.HeapBytes < 0 || req.HeapBytes > maxBallast || req.AllocPerS < 0 || req.LimitBytes < 0 ||
+	if req.HeapBytes < 0 || req.HeapBytes > maxBallastBytes || req.AllocPerS < 0 || req.LimitBytes < 0 ||
 		(req.HeapBytes > 0 && (req.GOGC < 1 || req.GOGC > 10_000)) {
 		return nil, fmt.Errorf("%w: heap_bytes must be in 0..%d, gogc in 1..10000, and the other fields not negative",
-			errBadRequest, int64(maxBallast))
+			errBadRequest, int64(maxBallastBytes))
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -133,7 +133,7 @@ type garbageObject [ballastNodeBytes]byte
 
 // makeGarbage allocates bytesPerSecond bytes of garbage per second until ctx ends. If GC assists delay it, it catches
 // up on at most 0.1 s of allocations.
-func makeGarbage(ctx context.Context, perS int64) {
+func makeGarbage(ctx context.Context, bytesPerSecond int64) {
 	tick := time.NewTicker(garbageInterval)
 	defer tick.Stop()
 	var keep [64]*garbageObject
@@ -144,7 +144,7 @@ func makeGarbage(ctx context.Context, perS int64) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			owed += math.Min(now.Sub(last).Seconds(), 0.1) * float64(perS) / ballastNodeBytes
+			owed += math.Min(now.Sub(last).Seconds(), 0.1) * float64(bytesPerSecond) / ballastNodeBytes
 			last = now
 			for ; owed >= 1; owed-- {
 				keep[int(owed)%len(keep)] = &garbageObject{}

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-func TestGCStormGrowsHeapAndRestoresSettings(t *testing.T) {
+func TestGCStormFaultGrowsHeapAndRestoresGCSettingsWhenEnded(t *testing.T) {
 	var g gcStorm
 	post := func(body string) error {
-		_, err := g.serve(t.Context(), json.RawMessage(body))
+		_, err := g.handleFaultRequest(t.Context(), json.RawMessage(body))
 		return err
 	}
 	live := func() uint64 {

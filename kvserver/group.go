@@ -17,28 +17,28 @@ import (
 // A group is this node's member of the Raft group of one shard. It holds the log, the state machine, and the write and
 // read paths.
 type group struct {
-	c               Config // the node's configuration, except that Dir is the group's directory
-	index           int    // the shard number, counted from 0
+	cfg             Config // the node's configuration, except that Dir is the group's directory
+	shard           int    // the shard number, counted from 0
 	log             hclog.Logger
 	clock           *wallClock
 	tracer          *stages.Recorder
-	downstreamMeter *downstreamMeter
-	firstStart      bool // whether the group runs on this node for the first time
-	initialLeader   bool // whether this node should be the group's first leader
+	downstreamStats *downstreamStats
+	isFirstStart    bool // whether the group runs on this node for the first time
+	isInitialLeader bool // whether this node should be the group's first leader
 
-	store        *storage
-	trans        *meteredTransport
-	raft         *raft.Raft
-	leadershipCh chan bool // Raft sends true when this node wins leadership, and false when it loses it
-	fsm          *fsm
-	writes       *proposer
-	reads        *readConfirmer
-	changes      leaderChanges
-	peers        *surveyor
+	store         *storage
+	trans         *meteredTransport
+	raft          *raft.Raft
+	leadershipCh  chan bool // Raft sends true when this node wins leadership, and false when it loses it
+	fsm           *fsm
+	writes        *proposer
+	reads         *readConfirmer
+	leaderChanges leaderChanges
+	healthPoller  *healthPoller
 
 	successor atomic.Pointer[Peer] // the presumed leader after this node has resigned, until Raft knows one
 	// a counter that picks the members in turn as redirect targets while this node is not a member
-	redirects        atomic.Uint64
+	nextRedirect     atomic.Uint64
 	memberChangeLock chan struct{} // a semaphore that is held during a membership change
 
 	proposerDone chan struct{} // closed when the proposer has ended
@@ -46,20 +46,20 @@ type group struct {
 
 func newGroup(s *server, index int) *group {
 	g := &group{
-		c: s.c, index: index, log: s.log, clock: &s.clock, tracer: s.tracer, downstreamMeter: &s.downstreamMeter,
-		fsm: newFSM(s.c), leadershipCh: make(chan bool, 16), proposerDone: make(chan struct{}),
-		peers: &s.peers, memberChangeLock: make(chan struct{}, 1),
+		cfg: s.cfg, shard: index, log: s.log, clock: &s.clock, tracer: s.tracer, downstreamStats: &s.downstreamStats,
+		fsm: newFSM(s.cfg), leadershipCh: make(chan bool, 16), proposerDone: make(chan struct{}),
+		healthPoller: &s.healthPoller, memberChangeLock: make(chan struct{}, 1),
 	}
-	g.c.Dir = s.c.groupDir(index)
-	if s.c.Shards > 1 {
+	g.cfg.Dir = s.cfg.groupDir(index)
+	if s.cfg.Shards > 1 {
 		g.log = s.log.Named(fmt.Sprint("shard", index))
 	}
-	g.initialLeader = s.c.Kick && !s.c.Join && (s.c.Shards == 1 || s.c.Peers[index%len(s.c.Peers)].ID == s.c.ID)
-	g.fsm.bugs = newFSMBugs(s.c)
+	g.isInitialLeader = s.cfg.Kick && !s.cfg.Join && (s.cfg.Shards == 1 || s.cfg.Peers[index%len(s.cfg.Peers)].ID == s.cfg.ID)
+	g.fsm.bugs = newFSMBugs(s.cfg)
 	g.fsm.tracer = s.tracer
 	g.fsm.group = uint8(index)
 	g.fsm.codec = s.codec
-	g.fsm.locks.meter = &s.locks
+	g.fsm.locks.timings = &s.lockTimings
 	g.fsm.locks.faults = &s.lockFaults
 	g.fsm.locks.watchdog = &s.lockWatchdog
 	return g
@@ -67,10 +67,10 @@ func newGroup(s *server, index int) *group {
 
 // open opens the group's storage and starts Raft on it.
 func (g *group) open(hooks testHooks) (err error) {
-	if g.store, err = openStorage(g.c, g.log.Named("store"), g.tracer, hooks.wrapStore); err != nil {
+	if g.store, err = openStorage(g.cfg, g.log.Named("store"), g.tracer, hooks.wrapStore); err != nil {
 		return err
 	}
-	g.store.meter.group = uint8(g.index)
+	g.store.meteredLog.group = uint8(g.shard)
 	return g.startRaft()
 }
 
@@ -92,14 +92,14 @@ func (g *group) close() []error {
 
 func (g *group) raftConfig() *raft.Config {
 	conf := raft.DefaultConfig()
-	conf.LocalID = raft.ServerID(g.c.ID)
-	conf.HeartbeatTimeout = time.Duration(g.c.Heartbeat)
-	conf.ElectionTimeout = time.Duration(g.c.Election)
-	conf.LeaderLeaseTimeout = time.Duration(g.c.Lease)
-	conf.CommitTimeout = time.Duration(g.c.CommitTimeout)
-	conf.SnapshotThreshold = g.c.SnapshotThreshold
-	conf.SnapshotInterval = time.Duration(g.c.SnapshotInterval)
-	conf.TrailingLogs = g.c.TrailingLogs
+	conf.LocalID = raft.ServerID(g.cfg.ID)
+	conf.HeartbeatTimeout = time.Duration(g.cfg.Heartbeat)
+	conf.ElectionTimeout = time.Duration(g.cfg.Election)
+	conf.LeaderLeaseTimeout = time.Duration(g.cfg.Lease)
+	conf.CommitTimeout = time.Duration(g.cfg.CommitTimeout)
+	conf.SnapshotThreshold = g.cfg.SnapshotThreshold
+	conf.SnapshotInterval = time.Duration(g.cfg.SnapshotInterval)
+	conf.TrailingLogs = g.cfg.TrailingLogs
 	conf.NotifyCh = g.leadershipCh
 	conf.ShutdownOnRemove = false
 	conf.NoLegacyTelemetry = true
@@ -112,36 +112,38 @@ func (g *group) raftConfig() *raft.Config {
 func (g *group) startRaft() error {
 	conf := g.raftConfig()
 	var peers raft.Configuration
-	for _, p := range g.c.Peers {
+	for _, p := range g.cfg.Peers {
 		peers.Servers = append(peers.Servers, raft.Server{ID: raft.ServerID(p.ID), Address: raft.ServerAddress(p.Raft)})
 	}
 	old, err := raft.HasExistingState(g.store.logs, g.store.stable, g.store.snaps)
 	if err != nil {
 		return fmt.Errorf("check for existing state: %w", err)
 	}
-	g.firstStart = !old
-	if g.firstStart && !g.c.Join {
+	g.isFirstStart = !old
+	if g.isFirstStart && !g.cfg.Join {
 		if err := raft.BootstrapCluster(conf, g.store.logs, g.store.stable, g.store.snaps, g.trans, peers); err != nil {
 			return fmt.Errorf("bootstrap: %w", err)
 		}
 	}
-	g.trans.SetFirstStart(g.firstStart)
-	g.trans.onAccepted = func(id raft.ServerID, term uint64, sent time.Time) { g.reads.onAccepted(id, term, g.clock.at(sent)) }
+	g.trans.SetFirstStart(g.isFirstStart)
+	g.trans.onAccepted = func(id raft.ServerID, term uint64, sent time.Time) {
+		g.reads.onAccepted(id, term, g.clock.timeAt(sent))
+	}
 	// Raft may call back as soon as it runs, so create the readConfirmer first. The readConfirmer does not use Raft
 	// before this node is the leader.
-	g.reads = newReadConfirmer(g.c, nil, g.trans, g.redirect)
+	g.reads = newReadConfirmer(g.cfg, nil, g.trans, g.redirectReply)
 	g.reads.clock = g.clock
 	var running atomic.Pointer[raft.Raft]
-	g.store.meter.beforeStore = func(logs []*raft.Log) {
+	g.store.meteredLog.beforeStore = func(logs []*raft.Log) {
 		r := running.Load()
-		if changesMembers(r, logs) {
+		if isMemberChangeByLeader(r, logs) {
 			g.reads.setVoters(g.votersOf(raft.DecodeConfiguration(logs[0].Data).Servers))
 		}
-		if r != nil && g.c.LeaderWrite == "parallel" {
+		if r != nil && g.cfg.LeaderWrite == "parallel" {
 			g.sendAhead(r, logs)
 		}
 	}
-	g.store.meter.shouldRetry = func(logs []*raft.Log) bool { return shouldRetryMemberChange(running.Load(), logs) }
+	g.store.meteredLog.shouldRetry = func(logs []*raft.Log) bool { return shouldRetryMemberChange(running.Load(), logs) }
 	if g.raft, err = raft.NewRaft(conf, g.fsm, g.store.logs, g.store.stable, g.store.snaps, g.trans); err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
@@ -152,15 +154,15 @@ func (g *group) startRaft() error {
 	if err := g.checkPeers(peers); err != nil {
 		return err
 	}
-	g.writes = newProposer(g.raft, g.c, g.fsm.codec, g.redirect)
+	g.writes = newProposer(g.raft, g.cfg, g.fsm.codec, g.redirectReply)
 	g.writes.tracer = g.tracer
-	g.writes.group = uint8(g.index)
+	g.writes.group = uint8(g.shard)
 	g.writes.leaderTerm = g.reads.leaderTerm
-	if g.c.Downstream != nil {
+	if g.cfg.Downstream != nil {
 		read := func(ops []op, res []result) { g.fsm.read(ops, res, false) }
-		g.writes.writeThrough = newWriteThrough(g.c, read, g.downstreamMeter)
-		g.writes.writeThrough.tracer = g.tracer
-		g.writes.writeThrough.group = uint8(g.index)
+		g.writes.cacheWriter = newCacheWriter(g.cfg, read, g.downstreamStats)
+		g.writes.cacheWriter.tracer = g.tracer
+		g.writes.cacheWriter.group = uint8(g.shard)
 	}
 	return nil
 }
@@ -186,16 +188,16 @@ func (g *group) sendAhead(r *raft.Raft, logs []*raft.Log) {
 
 // run starts the group's goroutines in the errgroup all. They run until ctx ends. The proposer's goroutine is started
 // outside the errgroup, because it may never end (see server.stop).
-func (g *group) run(ctx context.Context, all *errgroup.Group) {
-	all.Go(func() error { return g.reads.run(ctx) })
+func (g *group) run(ctx context.Context, tasks *errgroup.Group) {
+	tasks.Go(func() error { return g.reads.run(ctx) })
 	go func() {
 		defer close(g.proposerDone)
 		g.writes.run(ctx)
 	}()
-	all.Go(func() error { return g.watchLeadership(ctx) })
-	all.Go(func() error { return g.limitLogSize(ctx) })
-	if t := g.writes.writeThrough; t != nil {
-		all.Go(t.run)
+	tasks.Go(func() error { return g.watchLeadership(ctx) })
+	tasks.Go(func() error { return g.limitLogSize(ctx) })
+	if t := g.writes.cacheWriter; t != nil {
+		tasks.Go(t.run)
 	}
 }
 
@@ -218,19 +220,19 @@ func (g *group) watchLeadership(ctx context.Context) error {
 		case leader = <-g.leadershipCh:
 		}
 		term, ok := g.reads.leaderTerm()
-		g.changes.Lock()
+		g.leaderChanges.Lock()
 		if leader {
-			g.changes.won++
+			g.leaderChanges.won++
 		} else {
-			g.changes.lost++
+			g.leaderChanges.lost++
 		}
-		g.changes.Unlock()
+		g.leaderChanges.Unlock()
 		g.log.Info("leadership", "leader", leader, "term", g.raft.CurrentTerm())
 		if leader {
 			g.injectElectionBug(ctx)
 		}
 		if !leader || !ok {
-			g.reads.leadershipLost(g.reads.currentTerm())
+			g.reads.onLeadershipLost(g.reads.currentTerm())
 			continue
 		}
 		barriers.Go(func() error {
@@ -247,11 +249,11 @@ const barrierRetryInterval = 50 * time.Millisecond
 // of that term, since a leader serves no reads before its barrier is applied.
 func (g *group) applyBarrier(ctx context.Context, term uint64) {
 	start := time.Now()
-	for g.leadsTerm(term) {
+	for g.isLeaderOfTerm(term) {
 		err := awaitFuture(ctx, g.raft.Barrier(0))
 		// This node led term both before and after the barrier, and it leads a term only once. So the barrier belongs
 		// to term.
-		if err == nil && g.leadsTerm(term) {
+		if err == nil && g.isLeaderOfTerm(term) {
 			g.reads.setVoters(g.voters()) // membership changes wait until markBarrierApplied is called
 			g.reads.markBarrierApplied(term)
 			g.log.Info("log replay complete", "term", term, "index", g.raft.AppliedIndex(), "took", time.Since(start))
@@ -282,8 +284,8 @@ func awaitFuture(ctx context.Context, f raft.Future) error {
 
 // redirectReply returns the error reply of a node that is not the leader: MOVED with the address to try, or UNAVAIL if
 // it knows no such address.
-func (g *group) redirect() string {
-	if p := g.redirectTarget(); p.ID != g.c.ID {
+func (g *group) redirectReply() string {
+	if p := g.redirectTarget(); p.ID != g.cfg.ID {
 		return movedPrefix + p.Client
 	}
 	return "UNAVAIL no leader is known"

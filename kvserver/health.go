@@ -15,18 +15,18 @@ import (
 )
 
 const (
-	probeTimeout     = time.Second            // a probe that takes longer has failed
-	probeFailed      = time.Hour              // the latency reported for a failed probe
-	cpuProbeDuration = 200 * time.Millisecond // twice the default period of a cgroup CPU quota
-	probeFile        = "probe"                // name of the file in the data directory that disk probes write
+	probeTimeout       = time.Second            // a probe that takes longer has failed
+	failedProbeLatency = time.Hour              // the latency reported for a failed probe
+	cpuProbeDuration   = 200 * time.Millisecond // twice the default period of a cgroup CPU quota
+	diskProbeFileName  = "probe"                // name of the file in the data directory that disk probes write
 )
 
 // A healthReporter measures this node's health for its peers and for its own [leaderHealthMonitor]. Every node answers
 // health requests, whatever its settings.
 type healthReporter struct {
-	s          *server
-	diskProbes singleflight.Group
-	handedOver atomic.Pointer[time.Time]
+	srv            *server
+	diskProbes     singleflight.Group
+	lastHandOverAt atomic.Pointer[time.Time]
 }
 
 // report runs the given probe and returns this node's health.
@@ -41,15 +41,15 @@ func (h *healthReporter) report(probe transport.Probe) (out transport.Health) {
 		out.Probed = probeCPU()
 	case transport.NoProbe:
 	}
-	for _, g := range h.s.groups {
-		m := g.store.meter
+	for _, g := range h.srv.groups {
+		m := g.store.meteredLog
 		out.Appends += m.appends.Load()
 		out.AppendTime += time.Duration(m.appendNS.Load())
 		out.Appending = max(out.Appending, m.currentAppendAge())
 		_, leads := g.reads.leaderTerm()
 		out.Shards = append(out.Shards, transport.ShardHealth{LastIndex: g.raft.LastIndex(), Leads: leads})
 	}
-	if at := h.handedOver.Load(); at != nil {
+	if at := h.lastHandOverAt.Load(); at != nil {
 		out.HandedOver = time.Since(*at)
 	}
 	out.Took = time.Since(start)
@@ -59,11 +59,11 @@ func (h *healthReporter) report(probe transport.Probe) (out transport.Health) {
 // probeDisk returns the latency of a write and an fsync. A follower's own appends do not show that its disk works now,
 // because a stalled leader sends it nothing to append.
 func (h *healthReporter) probeDisk() time.Duration {
-	if h.s.c.Log == "memory" {
+	if h.srv.cfg.Log == "memory" {
 		return 0
 	}
 	result := h.diskProbes.DoChan("", func() (any, error) {
-		f, err := os.OpenFile(filepath.Join(h.s.c.Dir, probeFile), os.O_WRONLY|os.O_CREATE, 0o644)
+		f, err := os.OpenFile(filepath.Join(h.srv.cfg.Dir, diskProbeFileName), os.O_WRONLY|os.O_CREATE, 0o644)
 		if err != nil {
 			return nil, err
 		}
@@ -80,16 +80,16 @@ func (h *healthReporter) probeDisk() time.Duration {
 		}
 	case <-time.After(probeTimeout):
 	}
-	return probeFailed
+	return failedProbeLatency
 }
 
 // probeLink returns the round-trip time that this node would need to reach a quorum.
 func (h *healthReporter) probeLink() time.Duration {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
-	voters := h.s.groups[0].voters()
+	voters := h.srv.groups[0].voters()
 	need := len(voters) / 2
-	return quorumRTT(h.s.peers.survey(ctx, withoutPeer(voters, h.s.c.ID), need, transport.NoProbe), need)
+	return quorumRTT(h.srv.healthPoller.poll(ctx, withoutPeer(voters, h.srv.cfg.ID), need, transport.NoProbe), need)
 }
 
 // quorumRTT returns the round-trip time within which the given number of peers (need) have replied.
@@ -101,13 +101,13 @@ func quorumRTT(reports []healthReport, need int) time.Duration {
 // is unknown.
 func probeCPU() time.Duration {
 	start := time.Now()
-	before := cpuTime()
+	before := processCPUTime()
 	for time.Since(start) < cpuProbeDuration {
 		for slice := time.Now(); time.Since(slice) < 50*time.Microsecond; {
 		}
 		runtime.Gosched() // yield, so that the node keeps serving
 	}
-	return perSecond(cpuTime()-before, time.Since(start))
+	return perSecond(processCPUTime()-before, time.Since(start))
 }
 
 // perSecond returns d divided by the number of seconds in elapsed.
@@ -117,34 +117,34 @@ func perSecond(d, elapsed time.Duration) time.Duration {
 
 // A stallSampler measures scheduling stalls: how late this process runs after a timer has fired. It samples only while
 // its results are being read, so that followers avoid the wake-ups.
-type stallMeter struct {
+type stallSampler struct {
 	sampleRequests chan struct{}
-	longest        atomic.Int64
+	longestStallNS atomic.Int64
 }
 
 const stallSampleInterval = 20 * time.Millisecond
 
-func (m *stallMeter) run(ctx context.Context) error {
+func (m *stallSampler) run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-m.sampleRequests:
 		}
-		for range surveyTimeout / stallSampleInterval {
+		for range healthPollTimeout / stallSampleInterval {
 			due := time.Now().Add(stallSampleInterval)
 			select {
 			case <-ctx.Done():
 				return nil
 			case <-time.After(stallSampleInterval):
 			}
-			m.longest.Store(max(m.longest.Load(), int64(time.Since(due))))
+			m.longestStallNS.Store(max(m.longestStallNS.Load(), int64(time.Since(due))))
 		}
 	}
 }
 
 // takeLongest returns the longest stall since the last call, and makes the sampler continue.
-func (m *stallMeter) takeLongest() time.Duration {
+func (m *stallSampler) takeLongest() time.Duration {
 	trySignal(m.sampleRequests)
-	return time.Duration(m.longest.Swap(0))
+	return time.Duration(m.longestStallNS.Swap(0))
 }

@@ -37,8 +37,8 @@ func bucketOf(v uint64) int {
 	return 8*e + int(v>>e)
 }
 
-// bucketTop returns the largest value that falls in bucket i.
-func bucketTop(i int) int64 {
+// bucketMaxValue returns the largest value that falls in bucket i.
+func bucketMaxValue(i int) int64 {
 	if i < 16 {
 		return int64(i)
 	}
@@ -79,7 +79,7 @@ func summaryOf(all ...*histogram) Latency {
 		for i, n := range counts {
 			rank -= n
 			if rank <= 0 {
-				return min(bucketTop(i), maxNS)
+				return min(bucketMaxValue(i), maxNS)
 			}
 		}
 		return maxNS
@@ -105,7 +105,7 @@ func bucketsOf(all ...*histogram) (buckets []Bucket) {
 			n += h.bucket[i].Load()
 		}
 		if n > 0 {
-			buckets = append(buckets, Bucket{bucketTop(i-1) + 1, bucketTop(i) + 1, n})
+			buckets = append(buckets, Bucket{bucketMaxValue(i-1) + 1, bucketMaxValue(i) + 1, n})
 		}
 	}
 	return buckets

@@ -11,7 +11,7 @@ import (
 // are not valid commands, so the server closes the connection before it reaches the body.
 
 // httpRequestSpec is the pseudo-command for a line that belongs to an HTTP request. It closes the connection.
-var httpRequestSpec = &commandSpec{name: "http", barrier: true, local: closeConnection}
+var httpRequestSpec = &commandSpec{name: "http", runsAlone: true, local: closeConnection}
 
 // isHTTP reports whether an unknown command, or one with the wrong number of arguments, is part of an HTTP request: the
 // request line of any method, or the Host header that every browser sends. Redis closes the connection on POST and
@@ -25,6 +25,6 @@ func isHTTP(args [][]byte) bool {
 
 // closeConnection closes the connection without a reply.
 func closeConnection(f *frontEnd, _ *resp.Writer, cl *client, _ [][]byte) {
-	f.failures.Add(1)
+	f.errorReplies.Add(1)
 	cl.quit = true
 }

@@ -19,7 +19,7 @@ import (
 // wait for. The transfer here keeps no state in the library, and every step has a deadline.
 
 // These are the shortest and the longest interval between two checks of a peer's log.
-const minPollInterval, maxPollInterval = 2 * time.Millisecond, 50 * time.Millisecond
+const minLogPollInterval, maxLogPollInterval = 2 * time.Millisecond, 50 * time.Millisecond
 
 var errTransferTimeout = errors.New("leadership transfer timed out")
 
@@ -34,9 +34,9 @@ func (g *group) transferTo(ctx context.Context, candidates []Peer) error {
 	case len(candidates) == 0:
 		return errors.New("leadership transfer needs another node")
 	}
-	catchUp, cancel := context.WithTimeoutCause(ctx, time.Duration(g.c.Election), errTransferTimeout)
+	catchUp, cancel := context.WithTimeoutCause(ctx, time.Duration(g.cfg.Election), errTransferTimeout)
 	defer cancel()
-	peer, err := g.firstCaughtUp(catchUp, term, candidates)
+	peer, err := g.awaitCaughtUpPeer(catchUp, term, candidates)
 	if err != nil {
 		return err
 	}
@@ -45,25 +45,25 @@ func (g *group) transferTo(ctx context.Context, candidates []Peer) error {
 		return err
 	}
 	defer resume()
-	if _, err := g.firstCaughtUp(catchUp, term, []Peer{peer}); err != nil {
+	if _, err := g.awaitCaughtUpPeer(catchUp, term, []Peer{peer}); err != nil {
 		return err
 	}
-	election, cancel := context.WithTimeoutCause(ctx, time.Duration(g.c.Election), errTransferTimeout)
+	election, cancel := context.WithTimeoutCause(ctx, time.Duration(g.cfg.Election), errTransferTimeout)
 	defer cancel()
 	return g.handOver(election, term, peer)
 }
 
 // awaitCaughtUpPeer waits until the log of one of the peers has all entries that this node has now, and returns that
 // peer.
-func (g *group) firstCaughtUp(ctx context.Context, term uint64, peers []Peer) (Peer, error) {
+func (g *group) awaitCaughtUpPeer(ctx context.Context, term uint64, peers []Peer) (Peer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	last := g.raft.LastIndex()
 	ready := make(chan Peer, len(peers))
 	for _, p := range peers {
 		go func() { // this goroutine ends with ctx, or when its last RPC times out after that
-			for pause := minPollInterval; g.leadsTerm(term) &&
-				!g.hasEntry(p, term, last); pause = min(2*pause, maxPollInterval) {
+			for pause := minLogPollInterval; g.isLeaderOfTerm(term) &&
+				!g.peerHasEntry(p, term, last); pause = min(2*pause, maxLogPollInterval) {
 				select {
 				case <-ctx.Done():
 					return
@@ -75,7 +75,7 @@ func (g *group) firstCaughtUp(ctx context.Context, term uint64, peers []Peer) (P
 	}
 	select {
 	case p := <-ready:
-		if !g.leadsTerm(term) {
+		if !g.isLeaderOfTerm(term) {
 			return Peer{}, raft.ErrLeadershipLost
 		}
 		return p, nil
@@ -86,10 +86,10 @@ func (g *group) firstCaughtUp(ctx context.Context, term uint64, peers []Peer) (P
 
 // peerHasEntry reports whether p's log matches this node's log up to index, which must be an entry of term. It sends
 // Raft's consistency check: an AppendEntries request without entries.
-func (g *group) hasEntry(p Peer, term, index uint64) bool {
+func (g *group) peerHasEntry(p Peer, term, index uint64) bool {
 	req := &raft.AppendEntriesRequest{RPCHeader: g.reads.header, Term: term, PrevLogEntry: index, PrevLogTerm: term}
 	var resp raft.AppendEntriesResponse
-	err := g.trans.peerLink.AppendEntries(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), req, &resp)
+	err := g.trans.peerTransport.AppendEntries(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), req, &resp)
 	return err == nil && resp.Success
 }
 
@@ -101,9 +101,9 @@ func (g *group) handOver(ctx context.Context, term uint64, p Peer) error {
 		req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: term}
 		sent <- g.trans.HandOver(raft.ServerAddress(p.Raft), req)
 	}()
-	poll := time.NewTicker(minPollInterval)
+	poll := time.NewTicker(minLogPollInterval)
 	defer poll.Stop()
-	for g.leadsTerm(term) {
+	for g.isLeaderOfTerm(term) {
 		select {
 		case err := <-sent:
 			if err != nil {
@@ -118,7 +118,7 @@ func (g *group) handOver(ctx context.Context, term uint64, p Peer) error {
 }
 
 // isLeaderOfTerm reports whether term is the current term and this node is its leader.
-func (g *group) leadsTerm(term uint64) bool {
+func (g *group) isLeaderOfTerm(term uint64) bool {
 	now, ok := g.reads.leaderTerm()
 	return ok && now == term
 }

@@ -12,7 +12,7 @@ import (
 
 // A stalledLink blocks AppendEntries to one peer, like a connection to a host that is down.
 type stalledLink struct {
-	peerLink
+	peerTransport
 	peer   *atomic.Value // holds the raft.ServerID of the blocked peer
 	resume <-chan struct{}
 }
@@ -23,29 +23,31 @@ func (l stalledLink) AppendEntries(
 	if l.peer.Load() == id {
 		<-l.resume
 	}
-	return l.peerLink.AppendEntries(id, addr, req, resp)
+	return l.peerTransport.AppendEntries(id, addr, req, resp)
 }
 
 // servesAfterFailedTransfers repeats a transfer to a peer that is down, deposes the leader meanwhile, and has it
 // elected again. It reports whether that node then accepts writes.
 func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *group, Peer)) bool {
 	const timeout = Duration(200 * time.Millisecond)
-	g := gates{}
+	g := faultyLinks{}
 	var stalled atomic.Value
 	stall, resume := context.WithCancel(t.Context())
 	defer resume()
 	k := startCluster(t, 3,
 		func(c *Config) { c.Log, c.Heartbeat, c.Election, c.Lease = "memory", timeout, timeout, timeout },
-		func(id string, l peerLink) peerLink { return stalledLink{g.wrap(id, l), &stalled, stall.Done()} })
-	lead := k.leader()
-	leader, down := k.nodes[lead].s.groups[0], k.conf[lead].Peers[(lead+1)%3]
+		func(id string, l peerTransport) peerTransport {
+			return stalledLink{g.wrap(id, l), &stalled, stall.Done()}
+		})
+	lead := k.waitForLeader()
+	leader, down := k.nodes[lead].srv.groups[0], k.configs[lead].Peers[(lead+1)%3]
 	stalled.Store(raft.ServerID(down.ID))
 	k.dial(lead).mustReply("OK", "SET", "k", "old")
 	for range 2 {
 		transfer(t.Context(), leader, down)
 		time.Sleep(10 * time.Millisecond) // the library cleans up a transfer only after it has returned the result
 	}
-	g.isolate(k.conf[lead].ID)
+	g.isolate(k.configs[lead].ID)
 	eventually(t, "step down", func() bool { return leader.raft.State() != raft.Leader })
 	g.heal()
 	resume()
@@ -68,7 +70,7 @@ func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *gr
 	return false
 }
 
-func TestAFailedTransferLeavesTheLeaderInService(t *testing.T) {
+func TestAFailedTransferOfLeadershipDoesNotBlockLaterWrites(t *testing.T) {
 	t.Parallel()
 	if !servesAfterFailedTransfers(t, func(ctx context.Context, g *group, p Peer) {
 		if err := g.transferTo(ctx, []Peer{p}); err == nil {
@@ -81,7 +83,7 @@ func TestAFailedTransferLeavesTheLeaderInService(t *testing.T) {
 
 // TestAFailedTransferByRaftLibraryLogsWhetherWritesResume logs whether the bug hashicorp/raft#696 reproduces. The
 // result is counted for docs/evidence/track-record.md and does not fail the test.
-func TestAFailedTransferOfTheLibrary(t *testing.T) {
+func TestAFailedTransferByRaftLibraryLogsWhetherWritesResume(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("measures a bug of hashicorp/raft: set BROWNOUT_BUGS=1")
 	}
@@ -91,16 +93,16 @@ func TestAFailedTransferOfTheLibrary(t *testing.T) {
 	}))
 }
 
-func TestATransferToAPeerThatIsDownDoesNotInterruptWrites(t *testing.T) {
+func TestLeadershipTransferToUnreachablePeerDoesNotInterruptWrites(t *testing.T) {
 	t.Parallel()
-	g := gates{}
-	k := startCluster(t, 3, stableLeaderConfig, g.wrap)
-	lead := k.leader()
-	down := k.conf[lead].Peers[(lead+1)%3]
+	g := faultyLinks{}
+	k := startCluster(t, 3, configureStableLeader, g.wrap)
+	lead := k.waitForLeader()
+	down := k.configs[lead].Peers[(lead+1)%3]
 	g.isolate(down.ID)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- k.nodes[lead].s.groups[0].transferTo(ctx, []Peer{down}) }()
+	go func() { ended <- k.nodes[lead].srv.groups[0].transferTo(ctx, []Peer{down}) }()
 	c := k.dial(lead)
 	for range 50 {
 		c.mustReply("OK", "SET", "k", "v")

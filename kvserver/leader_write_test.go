@@ -15,18 +15,18 @@ import (
 // blockLogWrites blocks the log writes of a running node until release is called. They then fail with err, if it is not
 // nil.
 func blockLogWrites(s *server, err error) (h *blockingStore, release func()) {
-	h = s.groups[0].store.meter.LogStore.(*blockingStore)
+	h = s.groups[0].store.meteredLog.LogStore.(*blockingStore)
 	return h, h.block(err)
 }
 
-// TestLeaderWriteIsParallel blocks the leader's own disk. Its followers must still get the entry, but the client must
+// TestLeaderReplicatesEntryWhileItsOwnDiskWriteIsBlocked blocks the leader's own disk. Its followers must still get the entry, but the client must
 // get no reply before the leader has stored it.
-func TestLeaderWriteIsParallel(t *testing.T) {
+func TestLeaderReplicatesEntryWhileItsOwnDiskWriteIsBlocked(t *testing.T) {
 	t.Parallel()
-	k := startClusterWithStore(t, 3, stableLeaderConfig, nil, newBlockingStore)
-	lead := k.leader()
+	k := startClusterWithStore(t, 3, configureStableLeader, nil, newBlockingStore)
+	lead := k.waitForLeader()
 	c := k.dial(lead)
-	l := k.nodes[lead].s.groups[0].trans.peerLink
+	l := k.nodes[lead].srv.groups[0].trans.peerTransport
 	sent := func() uint64 { n, _ := l.SentAhead(); return n }
 	eventually(t, "write sent ahead to both followers", func() bool {
 		before := sent()
@@ -34,21 +34,21 @@ func TestLeaderWriteIsParallel(t *testing.T) {
 		return sent() == before+2
 	})
 
-	h, release := blockLogWrites(k.nodes[lead].s, nil)
+	h, release := blockLogWrites(k.nodes[lead].srv, nil)
 	defer release()
-	last := k.nodes[lead].s.groups[0].raft.LastIndex()
+	last := k.nodes[lead].srv.groups[0].raft.LastIndex()
 	done := make(chan string, 1)
 	go func() { done <- c.do("SET", "k", "3") }()
 	eventually(t, "held write", func() bool { return h.blockedWrites.Load() == 1 })
 	eventually(t, "entry in the followers' logs", func() bool {
 		for i, n := range k.nodes {
-			if i != lead && n.s.groups[0].raft.LastIndex() <= last {
+			if i != lead && n.srv.groups[0].raft.LastIndex() <= last {
 				return false
 			}
 		}
 		return true
 	})
-	if got := k.nodes[lead].s.groups[0].raft.LastIndex(); got != last {
+	if got := k.nodes[lead].srv.groups[0].raft.LastIndex(); got != last {
 		t.Errorf("leader's last index is %d, want %d as long as its disk has not answered", got, last)
 	}
 	select {
@@ -65,15 +65,15 @@ func TestLeaderWriteIsParallel(t *testing.T) {
 	}
 }
 
-// TestFailedLeaderWriteHasUnknownOutcome makes the leader's disk fail when its followers already have the entry.
-func TestFailedLeaderWriteHasUnknownOutcome(t *testing.T) {
+// TestWriteOutcomeIsUnknownWhenLeaderDiskFails makes the leader's disk fail when its followers already have the entry.
+func TestWriteOutcomeIsUnknownWhenLeaderDiskFails(t *testing.T) {
 	t.Parallel()
 	k := startClusterWithStore(t, 3, func(c *Config) { c.Log = "memory" }, nil, newBlockingStore)
-	lead := k.leader()
+	lead := k.waitForLeader()
 	c := k.dial(lead)
 	c.mustReply("OK", "SET", "k", "1")
 
-	h, release := blockLogWrites(k.nodes[lead].s, errors.New("no space left"))
+	h, release := blockLogWrites(k.nodes[lead].srv, errors.New("no space left"))
 	defer release()
 	done := make(chan string, 1)
 	go func() { done <- c.do("SET", "k", "2") }()
@@ -83,17 +83,17 @@ func TestFailedLeaderWriteHasUnknownOutcome(t *testing.T) {
 		t.Errorf("SET = %s, want UNKNOWN: the followers have it", got)
 	}
 	// Whether or not the next leader commits the entry, all nodes must reach the same state and keep serving.
-	next := k.leader()
+	next := k.waitForLeader()
 	nc := k.dial(next)
 	if got := nc.do("GET", "k"); got != `"1"` && got != `"2"` {
 		t.Errorf("GET = %s, want the old value or the new one", got)
 	}
-	eventually(t, "write", func() bool { return k.dial(k.leader()).do("SET", "k", "3") == "OK" })
+	eventually(t, "write", func() bool { return k.dial(k.waitForLeader()).do("SET", "k", "3") == "OK" })
 	eventually(t, "equal state", func() bool {
 		var all []string
 		for _, n := range k.nodes {
-			v := n.s.groups[0].fsm.view()
-			all = append(all, fmt.Sprintf("%d %x", v.applied, v.hash()))
+			v := n.srv.groups[0].fsm.newView()
+			all = append(all, fmt.Sprintf("%d %x", v.appliedIndex, v.hash()))
 			v.release()
 		}
 		return all[0] == all[1] && all[1] == all[2]

@@ -39,28 +39,28 @@ type LockConvoy struct {
 
 // These constants limit the values in a LockRequest.
 const (
-	maxLockTime       = time.Minute
-	maxContenders     = 256
-	maxConvoyFraction = 0.9 // the largest fraction of its period for which a convoy may hold the lock
+	maxLockFaultDuration = time.Minute
+	maxContenders        = 256
+	maxConvoyFraction    = 0.9 // the largest fraction of its period for which a convoy may hold the lock
 )
 
 func (r LockRequest) check(mode string) error {
 	for _, h := range r.Holds {
 		switch {
-		case h.AddNS <= 0 || h.AddNS > int64(maxLockTime):
-			return fmt.Errorf("%w: add_ns must be in 1..%d", errBadRequest, int64(maxLockTime))
+		case h.AddNS <= 0 || h.AddNS > int64(maxLockFaultDuration):
+			return fmt.Errorf("%w: add_ns must be in 1..%d", errBadRequest, int64(maxLockFaultDuration))
 		case h.Which != "apply" && h.Which != "read" && h.Which != "both":
 			return fmt.Errorf("%w: which: %q is not one of apply, read, both", errBadRequest, h.Which)
 		case !(h.Share > 0 && h.Share <= 100):
 			return fmt.Errorf("%w: share must be above 0 and at most 100", errBadRequest)
-		case mode == lockFree && h.Which != "apply":
-			return fmt.Errorf("readers hold no lock in mode %s: which must be apply", lockFree)
+		case mode == lockModeLockFree && h.Which != "apply":
+			return fmt.Errorf("readers hold no lock in mode %s: which must be apply", lockModeLockFree)
 		}
 	}
 	for _, c := range r.Convoys {
 		switch {
-		case c.HoldNS <= 0 || c.PeriodNS <= 0 || c.PeriodNS > int64(maxLockTime):
-			return fmt.Errorf("%w: hold_ns must be above 0, period_ns in 1..%d", errBadRequest, int64(maxLockTime))
+		case c.HoldNS <= 0 || c.PeriodNS <= 0 || c.PeriodNS > int64(maxLockFaultDuration):
+			return fmt.Errorf("%w: hold_ns must be above 0, period_ns in 1..%d", errBadRequest, int64(maxLockFaultDuration))
 		case c.Contenders < 0 || c.Contenders > maxContenders:
 			return fmt.Errorf("%w: contenders must be in 0..%d", errBadRequest, maxContenders)
 		case float64(c.HoldNS)*float64(1+c.Contenders) > maxConvoyFraction*float64(c.PeriodNS):
@@ -83,7 +83,7 @@ func (r LockRequest) maxHolders(groups []*group) int {
 	for _, c := range r.Convoys {
 		for _, g := range groups {
 			n++
-			if g.fsm.locks.mode == lockSharded {
+			if g.fsm.locks.mode == lockModeSharded {
 				n += int(c.Contenders)
 			}
 		}
@@ -96,7 +96,7 @@ const maxSleepingHolders = 16
 
 // lockFaults holds the active lock faults of a node.
 type lockFaults struct {
-	holds atomic.Pointer[[]*activeHold] // nil if no LockHold is active
+	holds atomic.Pointer[[]*activeLockHold] // nil if no LockHold is active
 
 	mu         sync.Mutex
 	cancel     context.CancelFunc // cancels the active faults; nil if there are none
@@ -104,37 +104,37 @@ type lockFaults struct {
 	convoys    sync.WaitGroup
 }
 
-// An activeHold is an active LockHold, with a count of the critical sections that it could have extended.
-type activeHold struct {
+// An activeLockHold is an active LockHold, with a count of the critical sections that it could have extended.
+type activeLockHold struct {
 	LockHold
-	ctx      context.Context
-	sections atomic.Uint64
+	ctx          context.Context
+	sectionCount atomic.Uint64
 }
 
 // shouldExtend counts a critical section and reports whether to extend it. The extended sections are Share percent of
 // the matching ones, evenly spread.
-func (h *activeHold) shouldExtend(writes bool) bool {
+func (h *activeLockHold) shouldExtend(writes bool) bool {
 	if (h.Which == "apply" && !writes) || (h.Which == "read" && writes) {
 		return false
 	}
-	n := float64(h.sections.Add(1))
+	n := float64(h.sectionCount.Add(1))
 	return math.Floor(n*h.Share/100) > math.Floor((n-1)*h.Share/100)
 }
 
 // extendHold delays the caller as the active LockHold faults require, at most once per critical section. It is called
 // right after a lock is taken.
 func (f *lockFaults) extendHold(t *criticalSection) {
-	if t.acquired {
+	if t.firstLockTaken {
 		return
 	}
-	t.acquired = true
+	t.firstLockTaken = true
 	all := f.holds.Load()
 	if all == nil {
 		return
 	}
 	for _, h := range *all {
-		if h.shouldExtend(t.writes) {
-			pass(h.ctx, monotonic()+h.AddNS, h.Busy)
+		if h.shouldExtend(t.isWrite) {
+			pass(h.ctx, monotonicNS()+h.AddNS, h.Busy)
 		}
 	}
 }
@@ -142,12 +142,12 @@ func (f *lockFaults) extendHold(t *criticalSection) {
 // pass waits until the monotonic time end (in ns), or until ctx ends. It spins if busy is set, and otherwise sleeps.
 func pass(ctx context.Context, end int64, busy bool) {
 	const ctxCheckInterval = 20 * time.Millisecond // how often ctx is checked
-	for left := end - monotonic(); left > 0 && ctx.Err() == nil; left = end - monotonic() {
-		step := monotonic() + min(left, int64(ctxCheckInterval))
+	for left := end - monotonicNS(); left > 0 && ctx.Err() == nil; left = end - monotonicNS() {
+		step := monotonicNS() + min(left, int64(ctxCheckInterval))
 		if !busy {
 			sleepUntil(ctx, step)
 		}
-		for monotonic() < step {
+		for monotonicNS() < step {
 		}
 	}
 }
@@ -162,9 +162,9 @@ func (f *lockFaults) set(r LockRequest, groups []*group) {
 	f.extraProcs = r.maxHolders(groups)
 	addProcs(f.extraProcs)
 	if len(r.Holds) > 0 {
-		var all []*activeHold
+		var all []*activeLockHold
 		for _, h := range r.Holds {
-			all = append(all, &activeHold{LockHold: h, ctx: ctx})
+			all = append(all, &activeLockHold{LockHold: h, ctx: ctx})
 		}
 		f.holds.Store(&all)
 	}
@@ -196,7 +196,7 @@ func (f *lockFaults) close() {
 // wakes 50 to 100 µs late, while Go's wakes more than a millisecond late.
 func sleepUntil(ctx context.Context, end int64) {
 	const last, early = int64(5 * time.Millisecond), int64(80 * time.Microsecond)
-	if left := end - monotonic(); left > last {
+	if left := end - monotonicNS(); left > last {
 		t := time.NewTimer(time.Duration(left - last))
 		defer t.Stop()
 		select {
@@ -205,17 +205,17 @@ func sleepUntil(ctx context.Context, end int64) {
 			return
 		}
 	}
-	for left := end - monotonic() - early; left > 0; left = end - monotonic() - early {
+	for left := end - monotonicNS() - early; left > 0; left = end - monotonicNS() - early {
 		threadSleep(time.Duration(left))
 	}
 }
 
-func (s *server) lockFault(_ context.Context, in json.RawMessage) (any, error) {
+func (s *server) handleLockFault(_ context.Context, in json.RawMessage) (any, error) {
 	var r LockRequest
 	if err := json.Unmarshal(in, &r); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
 	}
-	if err := r.check(s.c.Lock); err != nil {
+	if err := r.check(s.cfg.Lock); err != nil {
 		return nil, err
 	}
 	s.lockFaults.set(r, s.groups)
@@ -264,23 +264,23 @@ func (f *fsm) holdApplyLock(ctx context.Context, d time.Duration, busy bool, onA
 		if onAcquired != nil {
 			onAcquired()
 		}
-		return monotonic()
+		return monotonicNS()
 	}
 	switch l.mode {
-	case lockGlobal:
+	case lockModeGlobal:
 		l.global.Lock()
 		defer l.global.Unlock()
-	case lockRW:
+	case lockModeRW:
 		l.rw.Lock()
 		defer l.rw.Unlock()
-	case lockFree:
+	case lockModeLockFree:
 		f.mu.Lock()
 		defer f.mu.Unlock()
-	case lockSharded:
+	case lockModeSharded:
 		for i := range l.shards {
 			m := &l.shards[i]
 			m.Lock()
-			now := monotonic()
+			now := monotonicNS()
 			if i == 0 {
 				now = begin()
 			}

@@ -19,20 +19,20 @@ func minLatency(c *testClient, n int, words ...string) time.Duration {
 	return fastest
 }
 
-func (k *testCluster) lockFault(r LockRequest) (status int, why string) {
+func (k *testCluster) setLockFault(r LockRequest) (status int, why string) {
 	k.tb.Helper()
 	body, err := json.Marshal(r)
 	if err != nil {
 		k.tb.Fatal(err)
 	}
 	var e struct{ Error string }
-	status = k.admin(0, "POST", "/fault/lock", string(body), &e)
+	status = k.callAdmin(0, "POST", "/fault/lock", string(body), &e)
 	return status, e.Error
 }
 
-// TestLockHoldAddsRequestedLatency checks that no affected write or read is faster than the added hold time, and that
+// TestLockHoldFaultAddsRequestedLatency checks that no affected write or read is faster than the added hold time, and that
 // commands are faster again after the fault ends.
-func TestLockHoldAddsRequestedLatency(t *testing.T) {
+func TestLockHoldFaultAddsRequestedLatency(t *testing.T) {
 	const add = 20 * time.Millisecond
 	for _, mode := range lockModes {
 		k := startCluster(t, 1, func(c *Config) { c.Log, c.Lock = "memory", mode }, nil)
@@ -44,8 +44,8 @@ func TestLockHoldAddsRequestedLatency(t *testing.T) {
 			write, read bool // whether writes and reads are delayed
 		}{{"apply", false, true, false}, {"apply", true, true, false}, {"read", false, false, true}, {"both", false, true, true}} {
 			t.Run(fmt.Sprint(mode, " ", tt.which, " ", tt.busy), func(t *testing.T) {
-				status, why := k.lockFault(LockRequest{Holds: []LockHold{{AddNS: int64(add), Which: tt.which, Share: 100, Busy: tt.busy}}})
-				if tt.read && mode == lockFree {
+				status, why := k.setLockFault(LockRequest{Holds: []LockHold{{AddNS: int64(add), Which: tt.which, Share: 100, Busy: tt.busy}}})
+				if tt.read && mode == lockModeLockFree {
 					if status != 409 || !strings.Contains(why, "readers hold no lock") {
 						t.Errorf("status %d, %s", status, why)
 					}
@@ -54,7 +54,7 @@ func TestLockHoldAddsRequestedLatency(t *testing.T) {
 				if status != 200 {
 					t.Fatal(status, why)
 				}
-				hold := k.nodes[0].s.locks.applyHold.summary().Count
+				hold := k.nodes[0].srv.lockTimings.applyHold.summary().Count
 				wantHeld := func(held bool, words ...string) {
 					t.Helper()
 					if !held {
@@ -67,12 +67,12 @@ func TestLockHoldAddsRequestedLatency(t *testing.T) {
 				wantHeld(tt.write, "SET", "k", "v")
 				wantHeld(tt.read, "GET", "k")
 				var m Metrics
-				k.admin(0, "GET", "/metrics", "", &m)
+				k.callAdmin(0, "GET", "/metrics", "", &m)
 				if m.Locks.Mode != mode || m.Locks.ApplyHold.Count < hold+3 || (tt.write &&
 					m.Locks.ApplyHold.MaxNS < int64(add)) || (tt.read && m.Locks.ReadHold.MaxNS < int64(add)) {
 					t.Errorf("%+v", m.Locks)
 				}
-				if status, why := k.lockFault(LockRequest{}); status != 200 {
+				if status, why := k.setLockFault(LockRequest{}); status != 200 {
 					t.Fatal(status, why)
 				}
 				wantHeld(false, "SET", "k", "v")
@@ -81,9 +81,9 @@ func TestLockHoldAddsRequestedLatency(t *testing.T) {
 	}
 }
 
-func TestLockHoldExtendsRequestedShareOfSections(t *testing.T) {
+func TestLockHoldFaultExtendsRequestedPercentOfCriticalSections(t *testing.T) {
 	for _, share := range []float64{1, 10, 33, 50, 100} {
-		h := activeHold{LockHold: LockHold{Which: "read", Share: share}}
+		h := activeLockHold{LockHold: LockHold{Which: "read", Share: share}}
 		n := 0
 		for range 1000 {
 			if h.shouldExtend(true) {
@@ -99,18 +99,18 @@ func TestLockHoldExtendsRequestedShareOfSections(t *testing.T) {
 	}
 }
 
-// TestLockHoldFaultDisablesReadSampling checks that every critical section is timed while a hold fault is active, so
+// TestEveryReadIsTimedWhileLockHoldFaultIsActive checks that every critical section is timed while a hold fault is active, so
 // that a few requests are enough to show the fraction that is extended.
-func TestLockHoldFaultDisablesReadSampling(t *testing.T) {
+func TestEveryReadIsTimedWhileLockHoldFaultIsActive(t *testing.T) {
 	const n, add = 10, 5 * time.Millisecond
-	l := newLocks(Config{Lock: lockRW})
+	l := newLocks(Config{Lock: lockModeRW})
 	l.faults.set(LockRequest{Holds: []LockHold{{AddNS: int64(add), Which: "read", Share: 50}}}, nil)
 	defer l.faults.close()
 	for range n {
 		section := l.beginRead(false)
 		l.end(&section)
 	}
-	got := l.meter.readHold.summary()
+	got := l.timings.readHold.summary()
 	if got.Count != n || time.Duration(got.SumNS) < n/2*add {
 		t.Errorf("%d turns held for %v, want %d and %v at least", got.Count, time.Duration(got.SumNS), n, n/2*add)
 	}
@@ -123,16 +123,16 @@ func TestLockConvoyDelaysWrites(t *testing.T) {
 	for _, mode := range lockModes {
 		t.Run(mode, func(t *testing.T) {
 			k := startCluster(t, 1, func(c *Config) {
-				if c.Log, c.Lock = "memory", mode; mode == lockSharded {
+				if c.Log, c.Lock = "memory", mode; mode == lockModeSharded {
 					c.LockShards = 2
 				}
 			}, nil)
 			c := k.dial(0)
-			if status, why := k.lockFault(LockRequest{Convoys: []LockConvoy{{HoldNS: int64(hold), PeriodNS: int64(100 * time.Millisecond), Contenders: others}}}); status != 200 {
+			if status, why := k.setLockFault(LockRequest{Convoys: []LockConvoy{{HoldNS: int64(hold), PeriodNS: int64(100 * time.Millisecond), Contenders: others}}}); status != 200 {
 				t.Fatal(status, why)
 			}
 			want := (1 + others) * hold / 2
-			if mode == lockSharded {
+			if mode == lockModeSharded {
 				want /= 2
 			}
 			// The convoy's tasks queue only at the first of the two locks, and reach the second lock one at a time.
@@ -146,23 +146,23 @@ func TestLockConvoyDelaysWrites(t *testing.T) {
 				start := time.Now()
 				c.mustReply("OK", write...)
 				worst = max(worst, time.Since(start))
-				return worst >= want && time.Duration(k.nodes[0].s.locks.applyWait.summary().MaxNS) >= want
+				return worst >= want && time.Duration(k.nodes[0].srv.lockTimings.applyWait.summary().MaxNS) >= want
 			})
-			if status, why := k.lockFault(LockRequest{}); status != 200 {
+			if status, why := k.setLockFault(LockRequest{}); status != 200 {
 				t.Fatal(status, why)
 			}
 			eventually(t, "period without a convoy", func() bool {
-				before := k.nodes[0].s.locks.applyWait.summary()
+				before := k.nodes[0].srv.lockTimings.applyWait.summary()
 				for began := time.Now(); time.Since(began) < 100*time.Millisecond; {
 					c.mustReply("OK", write...)
 				}
-				return k.nodes[0].s.locks.applyWait.summary().SumNS-before.SumNS < int64(hold)
+				return k.nodes[0].srv.lockTimings.applyWait.summary().SumNS-before.SumNS < int64(hold)
 			})
 		})
 	}
 }
 
-func TestLockRequestsAreChecked(t *testing.T) {
+func TestInvalidLockFaultRequestsAreRejected(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	ms := int64(time.Millisecond)
 	for _, tt := range []struct {
@@ -177,7 +177,7 @@ func TestLockRequestsAreChecked(t *testing.T) {
 		{LockRequest{Convoys: []LockConvoy{{HoldNS: ms, PeriodNS: 10 * ms, Contenders: -1}}}, "contenders"},
 		{LockRequest{Convoys: []LockConvoy{{HoldNS: 5 * ms, PeriodNS: 10 * ms, Contenders: 1}}}, "more than 90 %"},
 	} {
-		if status, why := k.lockFault(tt.r); status != 400 || !strings.Contains(why, tt.want) {
+		if status, why := k.setLockFault(tt.r); status != 400 || !strings.Contains(why, tt.want) {
 			t.Errorf("%+v: %d, %s; want 400 and %q", tt.r, status, why, tt.want)
 		}
 	}

@@ -19,9 +19,9 @@ import (
 // A lockWatchdog dumps the stacks of all goroutines when a goroutine has waited longer than maxWait for a lock of the
 // state machine. The dump includes the lock's holder.
 type lockWatchdog struct {
-	limit   time.Duration
-	dir     string
-	waiting [64]atomic.Int64 // each waiter's monotonic start time in ns; 0 marks a free element
+	maxWait      time.Duration
+	dumpDir      string
+	waitingSince [64]atomic.Int64 // each waiter's monotonic start time in ns; 0 marks a free element
 }
 
 // These constants limit how often goroutine dumps are written, and how many are kept.
@@ -32,26 +32,26 @@ const (
 
 // addWaiter registers a goroutine that waits for a lock, and returns its index in w.waitingSince, or -1 if that array
 // is full. It is called only for contended locks.
-func (w *lockWatchdog) enter(now int64) (at int) {
-	for i := range w.waiting {
-		at := (int(now) + i) & (len(w.waiting) - 1)
-		if w.waiting[at].Load() == 0 && w.waiting[at].CompareAndSwap(0, now) {
+func (w *lockWatchdog) addWaiter(now int64) (at int) {
+	for i := range w.waitingSince {
+		at := (int(now) + i) & (len(w.waitingSince) - 1)
+		if w.waitingSince[at].Load() == 0 && w.waitingSince[at].CompareAndSwap(0, now) {
 			return at
 		}
 	}
 	return -1
 }
 
-func (w *lockWatchdog) leave(at int) {
+func (w *lockWatchdog) removeWaiter(at int) {
 	if at >= 0 {
-		w.waiting[at].Store(0)
+		w.waitingSince[at].Store(0)
 	}
 }
 
 // longestWait returns how long the oldest current waiter has waited at the time now.
 func (w *lockWatchdog) longestWait(now int64) (d time.Duration) {
-	for i := range w.waiting {
-		if since := w.waiting[i].Load(); since != 0 {
+	for i := range w.waitingSince {
+		if since := w.waitingSince[i].Load(); since != 0 {
 			d = max(d, time.Duration(now-since))
 		}
 	}
@@ -60,7 +60,7 @@ func (w *lockWatchdog) longestWait(now int64) (d time.Duration) {
 
 // run checks for long waits until ctx ends.
 func (w *lockWatchdog) run(ctx context.Context, node string, log hclog.Logger) error {
-	tick := time.NewTicker(min(max(w.limit/5, 5*time.Millisecond), time.Second))
+	tick := time.NewTicker(min(max(w.maxWait/5, 5*time.Millisecond), time.Second))
 	defer tick.Stop()
 	var last time.Time
 	for {
@@ -69,8 +69,8 @@ func (w *lockWatchdog) run(ctx context.Context, node string, log hclog.Logger) e
 			return nil
 		case <-tick.C:
 		}
-		d := w.longestWait(monotonic())
-		if d < w.limit || (!last.IsZero() && time.Since(last) < minDumpInterval) {
+		d := w.longestWait(monotonicNS())
+		if d < w.maxWait || (!last.IsZero() && time.Since(last) < minDumpInterval) {
 			continue
 		}
 		last = time.Now()
@@ -82,11 +82,11 @@ func (w *lockWatchdog) run(ctx context.Context, node string, log hclog.Logger) e
 
 // dump writes the stacks of all goroutines to a new file, unless maxDumps files already exist.
 func (w *lockWatchdog) dump(node string, waited time.Duration) error {
-	if err := os.MkdirAll(w.dir, 0o755); err != nil {
+	if err := os.MkdirAll(w.dumpDir, 0o755); err != nil {
 		return err
 	}
 	for n := range maxDumps {
-		f, err := os.OpenFile(filepath.Join(w.dir, fmt.Sprintf("lock-wait-%d.txt", n+1)),
+		f, err := os.OpenFile(filepath.Join(w.dumpDir, fmt.Sprintf("lock-wait-%d.txt", n+1)),
 			os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 		if errors.Is(err, fs.ErrExist) {
 			continue
@@ -107,12 +107,12 @@ type ProfileRequest struct {
 	BlockNS       int64 `json:"block_ns"`       // blocked time per sample; 0 disables it
 }
 
-func (r ProfileRequest) set() {
+func (r ProfileRequest) applyRates() {
 	runtime.SetMutexProfileFraction(r.MutexFraction)
 	runtime.SetBlockProfileRate(int(r.BlockNS))
 }
 
-func (s *server) setProfileRates(_ context.Context, in json.RawMessage) (any, error) {
+func (s *server) handleSetProfileRates(_ context.Context, in json.RawMessage) (any, error) {
 	var r ProfileRequest
 	if err := json.Unmarshal(in, &r); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
@@ -120,6 +120,6 @@ func (s *server) setProfileRates(_ context.Context, in json.RawMessage) (any, er
 	if r.MutexFraction < 0 || r.BlockNS < 0 {
 		return nil, fmt.Errorf("%w: mutex_fraction and block_ns must not be negative", errBadRequest)
 	}
-	r.set()
+	r.applyRates()
 	return okReply, nil
 }

@@ -25,7 +25,7 @@ func TestLongLockWaitDumpsGoroutines(t *testing.T) {
 	if got := files(); got != nil {
 		t.Fatalf("%v, and nobody has waited", got)
 	}
-	if status, why := k.lockFault(LockRequest{Holds: []LockHold{{AddNS: int64(200 * time.Millisecond), Which: "apply", Share: 100}}}); status != 200 {
+	if status, why := k.setLockFault(LockRequest{Holds: []LockHold{{AddNS: int64(200 * time.Millisecond), Which: "apply", Share: 100}}}); status != 200 {
 		t.Fatal(why)
 	}
 	for range 3 {
@@ -33,7 +33,7 @@ func TestLongLockWaitDumpsGoroutines(t *testing.T) {
 			t.Fatal(err)
 		}
 		eventually(t, "lock held",
-			func() bool { return !k.nodes[0].s.groups[0].fsm.locks.rw.TryRLock() || releaseReadLock(k) })
+			func() bool { return !k.nodes[0].srv.groups[0].fsm.locks.rw.TryRLock() || releaseReadLock(k) })
 		reader.do("GET", "k")
 		if _, err := writer.readReply(); err != nil {
 			t.Fatal(err)
@@ -52,41 +52,41 @@ func TestLongLockWaitDumpsGoroutines(t *testing.T) {
 
 // releaseReadLock releases the lock that TryRLock took. It returns false, so that it can be used in a condition.
 func releaseReadLock(k *testCluster) bool {
-	k.nodes[0].s.groups[0].fsm.locks.rw.RUnlock()
+	k.nodes[0].srv.groups[0].fsm.locks.rw.RUnlock()
 	return false
 }
 
 func TestLockWatchdogLimitsDumpsAndWaiters(t *testing.T) {
-	w := &lockWatchdog{dir: t.TempDir()}
+	w := &lockWatchdog{dumpDir: t.TempDir()}
 	for range maxDumps + 3 {
 		if err := w.dump("n1", time.Second); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if found, _ := filepath.Glob(filepath.Join(w.dir, "*")); len(found) != maxDumps {
+	if found, _ := filepath.Glob(filepath.Join(w.dumpDir, "*")); len(found) != maxDumps {
 		t.Errorf("%d files, want %d", len(found), maxDumps)
 	}
-	for i := range len(w.waiting) + 1 { // one more waiter than the watchdog can track
-		if at := w.enter(int64(i + 1)); (at < 0) != (i == len(w.waiting)) {
+	for i := range len(w.waitingSince) + 1 { // one more waiter than the watchdog can track
+		if at := w.addWaiter(int64(i + 1)); (at < 0) != (i == len(w.waitingSince)) {
 			t.Errorf("waiter %d is at %d", i, at)
 		}
 	}
 	if d := w.longestWait(1000); d != 999 {
 		t.Errorf("the longest wait is %d", d)
 	}
-	for i := range w.waiting {
-		w.leave(i)
+	for i := range w.waitingSince {
+		w.removeWaiter(i)
 	}
-	w.leave(-1)
+	w.removeWaiter(-1)
 	if d := w.longestWait(1000); d != 0 {
 		t.Errorf("nobody waits, for %d", d)
 	}
 }
 
-func TestContentionIsProfiledOnDemand(t *testing.T) {
+func TestAdminEndpointEnablesMutexProfiling(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	profile := func() string {
-		resp, err := k.request(t.Context(), 0, "GET", "/debug/pprof/mutex?debug=1", "")
+		resp, err := k.sendAdminRequest(t.Context(), 0, "GET", "/debug/pprof/mutex?debug=1", "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,11 +101,11 @@ func TestContentionIsProfiledOnDemand(t *testing.T) {
 		t.Errorf("it is on from the start: %s", got)
 	}
 	var ok struct{ OK bool }
-	if status := k.admin(0, "POST", "/profile", `{"mutex_fraction":1}`, &ok); status != 200 || !ok.OK {
+	if status := k.callAdmin(0, "POST", "/profile", `{"mutex_fraction":1}`, &ok); status != 200 || !ok.OK {
 		t.Fatal(status)
 	}
-	defer ProfileRequest{}.set()
-	l := k.nodes[0].s.groups[0].fsm.locks
+	defer ProfileRequest{}.applyRates()
+	l := k.nodes[0].srv.groups[0].fsm.locks
 	eventually(t, "contention in the profile", func() bool {
 		mine := l.beginRead(false)
 		waits := make(chan struct{})
@@ -127,7 +127,7 @@ func TestContentionIsProfiledOnDemand(t *testing.T) {
 		return strings.Contains(got, "sampling period=1") && strings.Contains(got, "kvserver")
 	})
 	var e struct{ Error string }
-	if status := k.admin(0, "POST", "/profile", `{"mutex_fraction":-1}`, &e); status != 400 || e.Error == "" {
+	if status := k.callAdmin(0, "POST", "/profile", `{"mutex_fraction":-1}`, &e); status != 400 || e.Error == "" {
 		t.Error(status, e)
 	}
 }

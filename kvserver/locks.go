@@ -12,13 +12,13 @@ import (
 // These are the lock modes (Config.Lock), which determine how readers are isolated from the goroutine that applies
 // entries.
 const (
-	lockGlobal  = "global"        // one mutex for both applying and reading
-	lockRW      = "rw"            // one readers-writer lock
-	lockSharded = "sharded"       // keys are spread over several readers-writer locks
-	lockFree    = "lockfree-read" // readers use the last published state and never wait
+	lockModeGlobal   = "global"        // one mutex for both applying and reading
+	lockModeRW       = "rw"            // one readers-writer lock
+	lockModeSharded  = "sharded"       // keys are spread over several readers-writer locks
+	lockModeLockFree = "lockfree-read" // readers use the last published state and never wait
 )
 
-var lockModes = []string{lockGlobal, lockRW, lockSharded, lockFree}
+var lockModes = []string{lockModeGlobal, lockModeRW, lockModeSharded, lockModeLockFree}
 
 // locks holds the locks that protect a state machine's keys. Writers are already serialized by fsm.mu, which is taken
 // first and which readers do not use.
@@ -33,13 +33,13 @@ type locks struct {
 	global   sync.Mutex
 	rw       sync.RWMutex
 	shards   []shardLock
-	meter    *lockMeter
+	timings  *lockTimings
 	faults   *lockFaults
 	watchdog *lockWatchdog
 }
 
 // lockTimings records how long critical sections waited for locks and how long they held them.
-type lockMeter struct{ applyWait, applyHold, readWait, readHold histogram }
+type lockTimings struct{ applyWait, applyHold, readWait, readHold histogram }
 
 // A shardLock is padded to a cache line, to avoid false sharing between neighbouring locks.
 type shardLock struct {
@@ -48,8 +48,8 @@ type shardLock struct {
 }
 
 func newLocks(c Config) *locks {
-	l := &locks{mode: cmp.Or(c.Lock, lockRW), meter: &lockMeter{}, faults: &lockFaults{}, watchdog: &lockWatchdog{}}
-	if l.mode == lockSharded {
+	l := &locks{mode: cmp.Or(c.Lock, lockModeRW), timings: &lockTimings{}, faults: &lockFaults{}, watchdog: &lockWatchdog{}}
+	if l.mode == lockModeSharded {
 		l.shards = make([]shardLock, c.LockShards)
 	}
 	return l
@@ -57,16 +57,16 @@ func newLocks(c Config) *locks {
 
 var processStart = time.Now()
 
-// monotonic returns the monotonic time since the process started, in ns.
-func monotonic() int64 { return int64(time.Since(processStart)) }
+// monotonicNS returns the monotonic time since the process started, in ns.
+func monotonicNS() int64 { return int64(time.Since(processStart)) }
 
 // A criticalSection tracks the locking for one batch of applied entries or of reads. Times are in ns.
 type criticalSection struct {
-	writes       bool
-	sampleWeight int   // how many critical sections this sample represents; 0 if it is not timed
-	begun        int64 // monotonic start time; set only if the section is timed
-	waited       int64 // total time spent waiting for locks
-	acquired     bool  // whether the section has taken its first lock, which is when LockHold faults apply
+	isWrite        bool
+	sampleWeight   int   // how many critical sections this sample represents; 0 if it is not timed
+	startNS        int64 // monotonic start time; set only if the section is timed
+	waitedNS       int64 // total time spent waiting for locks
+	firstLockTaken bool  // whether the section has taken its first lock, which is when LockHold faults apply
 }
 
 // readSampleRate is the sampling rate of lock times for reads: one of every readSampleRate batches of a client is
@@ -76,17 +76,17 @@ const readSampleRate = 16
 
 // beginApply locks mu and begins a critical section for applying entries. The caller unlocks mu after calling end.
 func (l *locks) beginApply(mu *sync.Mutex) criticalSection {
-	t := criticalSection{writes: true, sampleWeight: 1, begun: monotonic()}
+	t := criticalSection{isWrite: true, sampleWeight: 1, startNS: monotonicNS()}
 	if !mu.TryLock() {
 		l.lockContended(&t, mu.Lock)
 	}
 	switch {
-	case l.mode == lockGlobal && !l.global.TryLock():
+	case l.mode == lockModeGlobal && !l.global.TryLock():
 		l.lockContended(&t, l.global.Lock)
-	case l.mode == lockRW && !l.rw.TryLock():
+	case l.mode == lockModeRW && !l.rw.TryLock():
 		l.lockContended(&t, l.rw.Lock)
 	}
-	if l.mode != lockSharded {
+	if l.mode != lockModeSharded {
 		l.faults.extendHold(&t)
 	}
 	return t
@@ -95,7 +95,7 @@ func (l *locks) beginApply(mu *sync.Mutex) criticalSection {
 // beginRead begins a critical section for reads. If timed is set, the section's lock times are recorded as a sample.
 func (l *locks) beginRead(timed bool) (t criticalSection) {
 	switch {
-	case l.mode == lockFree:
+	case l.mode == lockModeLockFree:
 		return t
 	case l.faults.holds.Load() != nil:
 		t.sampleWeight = 1
@@ -103,15 +103,15 @@ func (l *locks) beginRead(timed bool) (t criticalSection) {
 		t.sampleWeight = readSampleRate
 	}
 	if t.sampleWeight > 0 {
-		t.begun = monotonic()
+		t.startNS = monotonicNS()
 	}
 	switch {
-	case l.mode == lockGlobal && !l.global.TryLock():
+	case l.mode == lockModeGlobal && !l.global.TryLock():
 		l.lockContended(&t, l.global.Lock)
-	case l.mode == lockRW && !l.rw.TryRLock():
+	case l.mode == lockModeRW && !l.rw.TryRLock():
 		l.lockContended(&t, l.rw.RLock)
 	}
-	if l.mode != lockSharded {
+	if l.mode != lockModeSharded {
 		l.faults.extendHold(&t)
 	}
 	return t
@@ -119,33 +119,33 @@ func (l *locks) beginRead(timed bool) (t criticalSection) {
 
 // lockContended calls lock for a lock that is not free, and adds the wait to the critical section.
 func (l *locks) lockContended(t *criticalSection, lock func()) {
-	begun := monotonic()
-	defer l.watchdog.leave(l.watchdog.enter(begun))
+	begun := monotonicNS()
+	defer l.watchdog.removeWaiter(l.watchdog.addWaiter(begun))
 	lock()
-	t.waited += monotonic() - begun
+	t.waitedNS += monotonicNS() - begun
 }
 
 // end ends a critical section: it releases the section's lock and records its times.
 func (l *locks) end(t *criticalSection) {
 	var held time.Duration
 	if t.sampleWeight > 0 {
-		held = time.Duration(monotonic() - t.begun - t.waited)
+		held = time.Duration(monotonicNS() - t.startNS - t.waitedNS)
 	}
 	switch {
-	case l.mode == lockGlobal:
+	case l.mode == lockModeGlobal:
 		l.global.Unlock()
-	case l.mode == lockRW && t.writes:
+	case l.mode == lockModeRW && t.isWrite:
 		l.rw.Unlock()
-	case l.mode == lockRW:
+	case l.mode == lockModeRW:
 		l.rw.RUnlock()
 	}
-	l.meter.record(t, held)
+	l.timings.record(t, held)
 }
 
 // record records the wait and hold times of a critical section. The times of sampled reads are weighted.
-func (m *lockMeter) record(t *criticalSection, held time.Duration) {
-	waited := time.Duration(t.waited)
-	if t.writes {
+func (m *lockTimings) record(t *criticalSection, held time.Duration) {
+	waited := time.Duration(t.waitedNS)
+	if t.isWrite {
 		m.applyWait.record(waited)
 		m.applyHold.record(held)
 		return
@@ -176,9 +176,9 @@ func (l *locks) lock(t *criticalSection, set lockSet) {
 		for ; word != 0; word &= word - 1 {
 			m := &l.shards[64*w+bits.TrailingZeros64(word)].RWMutex
 			switch {
-			case t.writes && !m.TryLock():
+			case t.isWrite && !m.TryLock():
 				l.lockContended(t, m.Lock)
-			case !t.writes && !m.TryRLock():
+			case !t.isWrite && !m.TryRLock():
 				l.lockContended(t, m.RLock)
 			}
 		}
@@ -192,7 +192,7 @@ func (l *locks) unlock(t *criticalSection, set lockSet) {
 	for w, word := range set {
 		for ; word != 0; word &= word - 1 {
 			m := &l.shards[64*w+bits.TrailingZeros64(word)].RWMutex
-			if t.writes {
+			if t.isWrite {
 				m.Unlock()
 			} else {
 				m.RUnlock()
@@ -202,7 +202,7 @@ func (l *locks) unlock(t *criticalSection, set lockSet) {
 }
 
 // allShardLocks returns the set of all locks of the lock mode "sharded".
-func (l *locks) all() (set lockSet) {
+func (l *locks) allShardLocks() (set lockSet) {
 	for i := range l.shards {
 		set.add(uint8(i), len(l.shards))
 	}

@@ -12,15 +12,15 @@ import (
 	"brownout/kvserver/kvload"
 )
 
-// A lockLoad is the workload of one row of the lock table in MEASUREMENTS.md.
-type lockLoad struct {
-	reads     int64 // number of reads in every 20 commands
-	clients   int
-	extraHold time.Duration // extra time for which the lock is held when entries are applied
+// A lockWorkload is the workload of one row of the lock table in MEASUREMENTS.md.
+type lockWorkload struct {
+	readsPer20 int64 // number of reads in every 20 commands
+	clients    int
+	extraHold  time.Duration // extra time for which the lock is held when entries are applied
 }
 
-func (l lockLoad) String() string {
-	return fmt.Sprintf("reads=%d%%/clients=%d/hold=%v", 5*l.reads, l.clients, l.extraHold)
+func (l lockWorkload) String() string {
+	return fmt.Sprintf("reads=%d%%/clients=%d/hold=%v", 5*l.readsPer20, l.clients, l.extraHold)
 }
 
 // BenchmarkLocks compares the lock modes in alternating time slices of one run. It uses the setup in which locks matter
@@ -29,7 +29,7 @@ func BenchmarkLocks(b *testing.B) {
 	for _, reads := range []int64{19, 1} {
 		for _, clients := range []int{1, 100} {
 			for _, add := range []time.Duration{0, time.Millisecond} {
-				load := lockLoad{reads, clients, add}
+				load := lockWorkload{reads, clients, add}
 				b.Run(load.String(), func(b *testing.B) { compareLocks(b, load) })
 			}
 		}
@@ -38,15 +38,15 @@ func BenchmarkLocks(b *testing.B) {
 
 // These constants set the number and length of the time slices in which each lock mode is measured.
 const (
-	lockSlices      = 4 // time slices per mode
-	lockWarmup      = 100 * time.Millisecond
-	lockSliceLength = 400 * time.Millisecond
+	timeSlicesPerLockMode = 4 // time slices per mode
+	lockWarmup            = 100 * time.Millisecond
+	lockSliceLength       = 400 * time.Millisecond
 )
 
-func compareLocks(b *testing.B, load lockLoad) {
+func compareLocks(b *testing.B, load lockWorkload) {
 	value := strings.Repeat("v", benchValueBytes)
 	command := func(b []byte, i int64) []byte {
-		if i%20 < load.reads {
+		if i%20 < load.readsPer20 {
 			return kvload.Append(b, "GET", benchKey(i))
 		}
 		return kvload.Append(b, "SET", benchKey(i), value)
@@ -56,13 +56,13 @@ func compareLocks(b *testing.B, load lockLoad) {
 	for i, mode := range lockModes {
 		k := startProcesses(b, 1, func(c *Config) { c.Log, c.Lock = "memory", mode })
 		if load.extraHold > 0 {
-			if status, why := k.lockFault(LockRequest{Holds: []LockHold{{AddNS: int64(load.extraHold), Which: "apply", Share: 100}}}); status != 200 {
+			if status, why := k.setLockFault(LockRequest{Holds: []LockHold{{AddNS: int64(load.extraHold), Which: "apply", Share: 100}}}); status != 200 {
 				b.Fatal(why)
 			}
 		}
 		conns[i] = k.dialLeader(b, min(load.clients, benchConns))
 	}
-	for slice := range lockSlices {
+	for slice := range timeSlicesPerLockMode {
 		for i := range lockModes {
 			if slice%2 == 1 { // reverse the order, so that drift in the host's speed affects all modes equally
 				i = len(lockModes) - 1 - i
@@ -71,9 +71,9 @@ func compareLocks(b *testing.B, load lockLoad) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			sums[i].rate += got.PerSecond() / lockSlices
-			sums[i].p50 += got.Quantile(0.5).Seconds() * 1e6 / lockSlices
-			sums[i].p99 += got.Quantile(0.99).Seconds() * 1e6 / lockSlices
+			sums[i].rate += got.PerSecond() / timeSlicesPerLockMode
+			sums[i].p50 += got.Quantile(0.5).Seconds() * 1e6 / timeSlicesPerLockMode
+			sums[i].p99 += got.Quantile(0.99).Seconds() * 1e6 / timeSlicesPerLockMode
 		}
 	}
 	for i, mode := range lockModes {
@@ -93,14 +93,14 @@ func BenchmarkReadTurn(b *testing.B) {
 	ops, res := []op{makeOp(opGet, "a")}, make([]result, 1)
 	filled := func(c Config) *fsm {
 		f := newFSM(c)
-		f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opSet, "a", "1"))})
+		f.ApplyBatch([]*raft.Log{newLogEntry(1, makeOp(opSet, "a", "1"))})
 		return f
 	}
 	b.Run("bare", func(b *testing.B) {
 		f := filled(Config{})
 		for b.Loop() {
 			f.locks.rw.RLock()
-			res[0] = query(f.keys, &ops[0])
+			res[0] = executeRead(f.keys, &ops[0])
 			f.locks.rw.RUnlock()
 		}
 	})

@@ -19,9 +19,9 @@ import (
 )
 
 // lockConfigs are the lock configurations that the tests cover.
-var lockConfigs = []Config{{Lock: lockGlobal}, {Lock: lockRW}, {Lock: lockSharded, LockShards: 1}, {Lock: lockSharded, LockShards: 16}, {Lock: lockSharded, LockShards: 256}, {Lock: lockFree}}
+var lockConfigs = []Config{{Lock: lockModeGlobal}, {Lock: lockModeRW}, {Lock: lockModeSharded, LockShards: 1}, {Lock: lockModeSharded, LockShards: 16}, {Lock: lockModeSharded, LockShards: 256}, {Lock: lockModeLockFree}}
 
-func lockName(c Config) string { return fmt.Sprint(c.Lock, c.LockShards) }
+func lockConfigName(c Config) string { return fmt.Sprint(c.Lock, c.LockShards) }
 
 func makeOp(kind opKind, args ...string) op {
 	o := op{kind: kind}
@@ -31,17 +31,17 @@ func makeOp(kind opKind, args ...string) op {
 	return o
 }
 
-func entryOf(index uint64, ops ...op) *raft.Log {
-	b, err := appendCommands([]byte{entryVersion}, ops, &commandExtras{})
+func newLogEntry(index uint64, ops ...op) *raft.Log {
+	b, err := appendCommands([]byte{binaryCodecID}, ops, &commandExtras{})
 	if err != nil {
 		panic(err)
 	}
 	return &raft.Log{Index: index, Type: raft.LogCommand, Data: b}
 }
 
-// TestLockModesAgree applies the same random entries, with single-key and multi-key commands, deletes, sessions and
+// TestAllLockModesAgreeOnResultsAndFinalState applies the same random entries, with single-key and multi-key commands, deletes, sessions and
 // snapshots, to state machines of all lock modes. All must end in the same state.
-func TestLockModesAgree(t *testing.T) {
+func TestAllLockModesAgreeOnResultsAndFinalState(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(3, 9))
 	key := func() string { return "k" + strconv.Itoa(rng.IntN(700)) }
@@ -68,19 +68,19 @@ func TestLockModesAgree(t *testing.T) {
 				ops = append(ops, makeOp(opSet, key(), strconv.Itoa(int(i))))
 			}
 		}
-		entries = append(entries, entryOf(i+1, ops...))
+		entries = append(entries, newLogEntry(i+1, ops...))
 	}
 	var first []any
 	var digest [32]byte
 	for i, c := range lockConfigs {
 		f := newFSM(c)
 		out := f.ApplyBatch(entries[:150])
-		half := snapshotOf(t, f)
-		v := f.view()
+		half := encodeSnapshot(t, f)
+		v := f.newView()
 		want := v.hash()
 		out = append(out, f.ApplyBatch(entries[150:])...)
 		if v.hash() != want {
-			t.Errorf("%s: a view was disturbed", lockName(c))
+			t.Errorf("%s: a view was disturbed", lockConfigName(c))
 		}
 		v.release()
 		g := newFSM(lockConfigs[(i+1)%len(lockConfigs)]) // restore the snapshot in a different lock mode
@@ -89,17 +89,17 @@ func TestLockModesAgree(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.ApplyBatch(entries[150:])
-		if g.view().hash() != f.view().hash() || g.keys.Size() != f.keys.Size() {
-			t.Errorf("%s: a snapshot in the middle leads to another state", lockName(c))
+		if g.newView().hash() != f.newView().hash() || g.keys.Size() != f.keys.Size() {
+			t.Errorf("%s: a snapshot in the middle leads to another state", lockConfigName(c))
 		}
 		if first == nil {
-			first, digest = out, f.view().hash()
+			first, digest = out, f.newView().hash()
 		}
 		if d := cmp.Diff(first, out, cmp.AllowUnexported(result{})); d != "" {
-			t.Errorf("%s answers otherwise: %s", lockName(c), d)
+			t.Errorf("%s answers otherwise: %s", lockConfigName(c), d)
 		}
-		if f.view().hash() != digest {
-			t.Errorf("%s ends in another state", lockName(c))
+		if f.newView().hash() != digest {
+			t.Errorf("%s ends in another state", lockConfigName(c))
 		}
 	}
 }
@@ -110,10 +110,10 @@ func TestLockModesAgree(t *testing.T) {
 func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 	const rounds = 900
 	for _, c := range lockConfigs {
-		t.Run(lockName(c), func(t *testing.T) {
+		t.Run(lockConfigName(c), func(t *testing.T) {
 			t.Parallel()
 			f := newFSM(c)
-			f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opMSet, "a", "0", "b", "0"))})
+			f.ApplyBatch([]*raft.Log{newLogEntry(1, makeOp(opMSet, "a", "0", "b", "0"))})
 			var begun, answered, seen atomic.Int64
 			var stop atomic.Bool
 			var wg sync.WaitGroup
@@ -125,12 +125,12 @@ func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 						minValue := max(answered.Load(), seen.Load())
 						f.read(ops, res, true)
 						maxValue := begun.Load()
-						a, b := res[0].list[0].s, res[0].list[1].s
+						a, b := res[0].list[0].text, res[0].list[1].text
 						got, _ := strconv.ParseInt(a, 10, 64)
-						later, _ := strconv.ParseInt(res[2].s, 10, 64)
-						if a != b || got < minValue || later < got || later > maxValue || res[1].n%2 != 0 ||
-							res[3].n%2 != 0 {
-							t.Errorf("reader %d: a %s, b %s, then b %d, %d keys, %d of x and y; %d was answered, %d begun", r, a, b, later, res[1].n, res[3].n, minValue, maxValue)
+						later, _ := strconv.ParseInt(res[2].text, 10, 64)
+						if a != b || got < minValue || later < got || later > maxValue || res[1].number%2 != 0 ||
+							res[3].number%2 != 0 {
+							t.Errorf("reader %d: a %s, b %s, then b %d, %d keys, %d of x and y; %d was answered, %d begun", r, a, b, later, res[1].number, res[3].number, minValue, maxValue)
 							return
 						}
 						for old := seen.Load(); old < later && !seen.CompareAndSwap(old, later); old = seen.Load() {
@@ -140,11 +140,11 @@ func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 			}
 			wg.Go(func() { // this goroutine checks snapshots of the whole state
 				for !stop.Load() {
-					v := f.view()
+					v := f.newView()
 					a := map[string]string{}
 					maps.Insert(a, v.keys.All())
-					if a["a"] != a["b"] || len(a) != v.keys.Size() || a["a"] != strconv.Itoa(max(0, int(v.applied)-1)) {
-						t.Errorf("view of entry %d: %v, %d keys", v.applied, a, v.keys.Size())
+					if a["a"] != a["b"] || len(a) != v.keys.Size() || a["a"] != strconv.Itoa(max(0, int(v.appliedIndex)-1)) {
+						t.Errorf("view of entry %d: %v, %d keys", v.appliedIndex, a, v.keys.Size())
 						stop.Store(true)
 					}
 					v.release()
@@ -157,10 +157,10 @@ func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 				if i%2 == 0 {
 					other = makeOp(opMSet, "x", n, "y", n)
 				}
-				f.ApplyBatch([]*raft.Log{entryOf(uint64(i)+2, makeOp(opMSet, "a", n, "b", n), other)})
+				f.ApplyBatch([]*raft.Log{newLogEntry(uint64(i)+2, makeOp(opMSet, "a", n, "b", n), other)})
 				answered.Store(i + 1)
 				if i%500 == 499 { // restore a snapshot of the current state while the readers run
-					if err := f.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, f)))); err != nil {
+					if err := f.Restore(io.NopCloser(bytes.NewReader(encodeSnapshot(t, f)))); err != nil {
 						t.Error(err)
 					}
 				}
@@ -171,17 +171,17 @@ func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 	}
 }
 
-var blockedReader = regexp.MustCompile(`\[sync\.\w*Mutex.*\n(.+\n)*.*TestWaitsAndHoldsAreCounted`)
+var blockedReaderStackPattern = regexp.MustCompile(`\[sync\.\w*Mutex.*\n(.+\n)*.*TestWaitsAndHoldsAreCounted`)
 
-// TestWaitsAndHoldsAreCounted blocks a reader behind the apply lock, and checks the recorded wait and hold times.
-func TestWaitsAndHoldsAreCounted(t *testing.T) {
+// TestWaitsAndHoldsAreCountedInLockMetrics blocks a reader behind the apply lock, and checks the recorded wait and hold times.
+func TestWaitsAndHoldsAreCountedInLockMetrics(t *testing.T) {
 	for _, c := range lockConfigs[:4] {
-		t.Run(lockName(c), func(t *testing.T) {
+		t.Run(lockConfigName(c), func(t *testing.T) {
 			f := newFSM(c)
-			f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opSet, "a", "1"))})
+			f.ApplyBatch([]*raft.Log{newLogEntry(1, makeOp(opSet, "a", "1"))})
 			o := makeOp(opGet, "a")
 			mine := f.locks.beginApply(&f.mu)
-			f.locks.lock(&mine, f.locks.all())
+			f.locks.lock(&mine, f.locks.allShardLocks())
 			waits := make(chan int64)
 			go func() {
 				res := make([]result, 1)
@@ -189,15 +189,15 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 			}()
 			eventually(t, "blocked reader", func() bool {
 				stacks := make([]byte, 1<<20)
-				return blockedReader.Match(stacks[:runtime.Stack(stacks, true)])
+				return blockedReaderStackPattern.Match(stacks[:runtime.Stack(stacks, true)])
 			})
 			const pause = 20 * time.Millisecond
 			time.Sleep(pause) // hold the lock for a time that the metrics must show
-			f.locks.unlock(&mine, f.locks.all())
+			f.locks.unlock(&mine, f.locks.allShardLocks())
 			f.locks.end(&mine)
 			f.mu.Unlock()
 			waited := time.Duration(<-waits)
-			m := f.locks.meter
+			m := f.locks.timings
 			if got := time.Duration(m.applyHold.summary().MaxNS); got < pause {
 				t.Errorf("held for %v, counted as %v", pause, got)
 			}
@@ -208,17 +208,17 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 	}
 }
 
-// TestReadsAllocateNothing checks that locking and its metrics do not allocate, since every read goes through them.
-func TestReadsAllocateNothing(t *testing.T) {
+// TestReadsDoNotAllocateInAnyLockMode checks that locking and its metrics do not allocate, since every read goes through them.
+func TestReadsDoNotAllocateInAnyLockMode(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector allocates")
 	}
 	for _, c := range lockConfigs {
 		f := newFSM(c)
-		f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opSet, "a", "1"))})
+		f.ApplyBatch([]*raft.Log{newLogEntry(1, makeOp(opSet, "a", "1"))})
 		ops, res := []op{makeOp(opGet, "a")}, make([]result, 1)
 		if n := testing.AllocsPerRun(1000, func() { f.read(ops, res, true) }); n != 0 {
-			t.Errorf("%s: a read allocates %v times", lockName(c), n)
+			t.Errorf("%s: a read allocates %v times", lockConfigName(c), n)
 		}
 	}
 }

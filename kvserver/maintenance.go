@@ -17,7 +17,7 @@ type Storage struct {
 	FileInode     uint64 `json:"file_inode"`     // changes when the file is rewritten; only with log "bolt"
 }
 
-func (s *server) storage(context.Context, json.RawMessage) (any, error) {
+func (s *server) handleStorage(context.Context, json.RawMessage) (any, error) {
 	var out Storage
 	for _, g := range s.groups {
 		snapshot, _, err := g.newestSnapshot()
@@ -43,7 +43,7 @@ func (s *server) storage(context.Context, json.RawMessage) (any, error) {
 }
 
 // actionForAllShards returns an admin action that runs op on each shard in turn.
-func (s *server) inAllShards(op func(*group, context.Context) error) adminAction {
+func (s *server) actionForAllShards(op func(*group, context.Context) error) adminAction {
 	return func(ctx context.Context, _ json.RawMessage) (any, error) {
 		var errs []error
 		for _, g := range s.groups {
@@ -53,7 +53,7 @@ func (s *server) inAllShards(op func(*group, context.Context) error) adminAction
 	}
 }
 
-func (g *group) snapshot(ctx context.Context) error {
+func (g *group) takeSnapshot(ctx context.Context) error {
 	if err := awaitFuture(ctx, g.raft.Snapshot()); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return err
 	}
@@ -63,7 +63,7 @@ func (g *group) snapshot(ctx context.Context) error {
 // compact takes a snapshot and deletes the log entries before the snapshot's last entry, regardless of
 // Config.TrailingLogs.
 func (g *group) compact(ctx context.Context) error {
-	if err := g.snapshot(ctx); err != nil {
+	if err := g.takeSnapshot(ctx); err != nil {
 		return err
 	}
 	index, _, err := g.newestSnapshot()
@@ -82,7 +82,7 @@ func (g *group) compact(ctx context.Context) error {
 func (g *group) defragment(context.Context) error {
 	if g.store.file == nil {
 		return fmt.Errorf("%w: only log bolt has free pages to release, and this node has log %s",
-			errors.ErrUnsupported, g.c.Log)
+			errors.ErrUnsupported, g.cfg.Log)
 	}
 	g.log.Info("defragmenting the log")
 	if err := g.store.file.Defragment(); err != nil {

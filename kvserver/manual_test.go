@@ -15,19 +15,19 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-const manualFile = "README.md"
+const readmeFile = "README.md"
 
 // TestManual checks that the generated tables in README.md match the code; -update rewrites them.
 func TestManual(t *testing.T) {
-	old, err := os.ReadFile(manualFile)
+	old, err := os.ReadFile(readmeFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	text := string(old)
-	for name, list := range map[string]string{"limits": limitList(), "commands": commandList(), "settings": settingList(t)} {
+	for name, list := range map[string]string{"limits": markdownLimitsTable(), "commands": markdownCommandsTable(), "settings": markdownSettingsTable(t)} {
 		part := regexp.MustCompile(`(?s)(<!-- ` + name + ` -->\n).*?(<!-- end -->)`)
 		if !part.MatchString(text) {
-			t.Fatalf("%s has no place for %s", manualFile, name)
+			t.Fatalf("%s has no place for %s", readmeFile, name)
 		}
 		text = part.ReplaceAllStringFunc(text, func(s string) string {
 			m := part.FindStringSubmatch(s)
@@ -37,11 +37,11 @@ func TestManual(t *testing.T) {
 	switch {
 	case text == string(old):
 	case *updateGolden:
-		if err := os.WriteFile(manualFile, []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(readmeFile, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s does not say what the code does; go test ./kvserver -run TestManual -update", manualFile)
+		t.Errorf("%s does not say what the code does; go test ./kvserver -run TestManual -update", readmeFile)
 	}
 	example := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(text)
 	if _, err := ParseConfig([]byte(example[1])); err != nil {
@@ -49,10 +49,10 @@ func TestManual(t *testing.T) {
 	}
 }
 
-// TestManualHasAllErrors checks that README.md explains every error prefix in the source, since clients act on the
+// TestManualDocumentsEveryErrorPrefix checks that README.md explains every error prefix in the source, since clients act on the
 // prefix.
-func TestManualHasAllErrors(t *testing.T) {
-	text, err := os.ReadFile(manualFile)
+func TestManualDocumentsEveryErrorPrefix(t *testing.T) {
+	text, err := os.ReadFile(readmeFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestManualHasAllErrors(t *testing.T) {
 		}
 		for _, m := range regexp.MustCompile(`"([A-Z]{5,}) [^|]`).FindAllSubmatch(source, -1) {
 			if found++; !strings.Contains(string(text), fmt.Sprintf("`%s", m[1])) {
-				t.Errorf("%s does not explain the error %s of %s", manualFile, m[1], file)
+				t.Errorf("%s does not explain the error %s of %s", readmeFile, m[1], file)
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func TestManualHasAllErrors(t *testing.T) {
 	}
 }
 
-func limitList() string {
+func markdownLimitsTable() string {
 	var b strings.Builder
 	b.WriteString("| | at most |\n|---|---|\n")
 	for _, l := range []struct {
@@ -98,11 +98,11 @@ func limitList() string {
 	return b.String()
 }
 
-func commandList() string {
+func markdownCommandsTable() string {
 	var b strings.Builder
 	b.WriteString("| command | |\n|---|---|\n")
 	for _, s := range commands {
-		if s.txnControl {
+		if s.isTxnControl {
 			continue
 		}
 		call := strings.TrimSpace(strings.ToUpper(s.name) + " " + s.usage)
@@ -111,9 +111,9 @@ func commandList() string {
 	return b.String()
 }
 
-// settingList returns the README's table of settings, built from the configuration's fields and their trailing
+// markdownSettingsTable returns the README's table of settings, built from the configuration's fields and their trailing
 // comments.
-func settingList(t *testing.T) string {
+func markdownSettingsTable(t *testing.T) string {
 	var b strings.Builder
 	b.WriteString("| setting | |\n|---|---|\n")
 	list := func(file, name, prefix string) {

@@ -27,8 +27,8 @@ import (
 func (g *group) peerOf(s raft.Server) Peer {
 	p := Peer{ID: string(s.ID)}
 	p.Raft, p.Client, _ = strings.Cut(string(s.Address), transport.AddressSeparator)
-	if i := peerIndex(g.c.Peers, p.ID); p.Client == "" && i >= 0 {
-		p.Client = g.c.Peers[i].Client
+	if i := peerIndex(g.cfg.Peers, p.ID); p.Client == "" && i >= 0 {
+		p.Client = g.cfg.Peers[i].Client
 	}
 	return p
 }
@@ -43,10 +43,10 @@ func withoutPeer(peers []Peer, id string) []Peer {
 
 // raftServers returns the members of the latest Raft configuration, committed or not. It does not wait for Raft's main
 // loop.
-func (g *group) servers() []raft.Server { return g.raft.GetConfiguration().Configuration().Servers }
+func (g *group) raftServers() []raft.Server { return g.raft.GetConfiguration().Configuration().Servers }
 
 // voters returns the members that count for a quorum.
-func (g *group) voters() []Peer { return g.votersOf(g.servers()) }
+func (g *group) voters() []Peer { return g.votersOf(g.raftServers()) }
 
 func (g *group) votersOf(servers []raft.Server) (voters []Peer) {
 	for _, s := range servers {
@@ -63,13 +63,13 @@ func (g *group) leader() (p Peer, known bool) {
 	if successor := g.successor.Load(); successor != nil && (id == "" || g.reads.hasResigned()) {
 		return *successor, true
 	}
-	for _, s := range g.servers() {
+	for _, s := range g.raftServers() {
 		if s.ID == id {
 			return g.peerOf(s), true
 		}
 	}
-	if i := peerIndex(g.c.Peers, string(id)); i >= 0 { // a joining node has no Raft configuration yet
-		return g.c.Peers[i], true
+	if i := peerIndex(g.cfg.Peers, string(id)); i >= 0 { // a joining node has no Raft configuration yet
+		return g.cfg.Peers[i], true
 	}
 	return Peer{}, false
 }
@@ -82,14 +82,14 @@ func (g *group) redirectTarget() Peer {
 	}
 	members := g.voters()
 	if len(members) == 0 {
-		members = withoutPeer(g.c.Peers, g.c.ID)
+		members = withoutPeer(g.cfg.Peers, g.cfg.ID)
 	}
-	if len(members) > 0 && peerIndex(members, g.c.ID) < 0 {
-		if p := members[g.redirects.Add(1)%uint64(len(members))]; p.Client != "" {
+	if len(members) > 0 && peerIndex(members, g.cfg.ID) < 0 {
+		if p := members[g.nextRedirect.Add(1)%uint64(len(members))]; p.Client != "" {
 			return p
 		}
 	}
-	return g.c.Peers[peerIndex(g.c.Peers, g.c.ID)]
+	return g.cfg.Peers[peerIndex(g.cfg.Peers, g.cfg.ID)]
 }
 
 // checkPeers returns an error if want differs from the peers that the cluster was created with, unless the membership
@@ -98,8 +98,8 @@ func (g *group) checkPeers(want raft.Configuration) error {
 	sorted := func(servers []raft.Server) []raft.Server {
 		return slices.SortedFunc(slices.Values(servers), func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
 	}
-	got := sorted(g.servers())
-	if g.c.Join || slices.Equal(got, sorted(want.Servers)) {
+	got := sorted(g.raftServers())
+	if g.cfg.Join || slices.Equal(got, sorted(want.Servers)) {
 		return nil
 	}
 	snaps, err := g.store.snaps.List()
@@ -130,7 +130,7 @@ type MemberRequest struct {
 
 // memberChangeAction returns the admin action for one kind of membership change. The changes of a shard run one at a
 // time, on its leader.
-func (s *server) changeMembers(change func(*group, context.Context, uint64, Peer) error) adminAction {
+func (s *server) memberChangeAction(change func(*group, context.Context, uint64, Peer) error) adminAction {
 	return func(ctx context.Context, in json.RawMessage) (any, error) {
 		g, _, err := s.parseShardRequest(in)
 		if err != nil {
@@ -147,7 +147,7 @@ func (s *server) changeMembers(change func(*group, context.Context, uint64, Peer
 			return nil, fmt.Errorf("wait for another membership change: %w", context.Cause(ctx))
 		}
 		term, ok := g.reads.leaderTerm()
-		if !ok || !g.reads.readyFor(term) {
+		if !ok || !g.reads.canServeReads(term) {
 			return nil, raft.ErrNotLeader
 		}
 		if err := change(g, ctx, term, req.Peer); err != nil {
@@ -167,7 +167,7 @@ func (g *group) addMember(ctx context.Context, term uint64, p Peer) error {
 			return fmt.Errorf("%w: raft and client must be host:port, not %q", errBadRequest, addr)
 		}
 	}
-	for _, s := range g.servers() {
+	for _, s := range g.raftServers() {
 		switch old := g.peerOf(s); {
 		case (old.ID == p.ID) != (old.Raft == p.Raft):
 			return fmt.Errorf("%w: %s is a member with the address %s; remove it first", errBadRequest,
@@ -181,43 +181,43 @@ func (g *group) addMember(ctx context.Context, term uint64, p Peer) error {
 	}
 	id := raft.ServerID(p.ID)
 	addr := raft.ServerAddress(p.Raft + transport.AddressSeparator + p.Client)
-	if err := awaitFuture(ctx, g.raft.AddNonvoter(id, addr, 0, time.Duration(g.c.Timeout))); err != nil {
+	if err := awaitFuture(ctx, g.raft.AddNonvoter(id, addr, 0, time.Duration(g.cfg.Timeout))); err != nil {
 		return err
 	}
 	for range 2 { // the second wait covers the entries written during the first
-		if _, err := g.firstCaughtUp(ctx, term, []Peer{p}); err != nil {
+		if _, err := g.awaitCaughtUpPeer(ctx, term, []Peer{p}); err != nil {
 			return err
 		}
 	}
 	g.log.Info("adding member", "id", p.ID, "raft", p.Raft)
-	return awaitFuture(ctx, g.raft.AddVoter(id, addr, 0, time.Duration(g.c.Timeout)))
+	return awaitFuture(ctx, g.raft.AddVoter(id, addr, 0, time.Duration(g.cfg.Timeout)))
 }
 
 // removeMember removes a node other than the leader, if a quorum of the remaining members is reachable.
 func (g *group) removeMember(ctx context.Context, term uint64, p Peer) error {
-	if !slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return string(s.ID) == p.ID }) {
+	if !slices.ContainsFunc(g.raftServers(), func(s raft.Server) bool { return string(s.ID) == p.ID }) {
 		return nil
 	}
 	rest := withoutPeer(g.voters(), p.ID)
 	switch {
 	case len(rest) == 0:
 		return fmt.Errorf("%w: %s is the last member", errBadRequest, p.ID)
-	case p.ID == g.c.ID:
+	case p.ID == g.cfg.ID:
 		return errors.New("the leader cannot be removed; transfer the leadership first")
 	}
 	need := len(rest) / 2
-	if up := g.peers.survey(ctx, withoutPeer(rest, g.c.ID), need, transport.NoProbe); len(up) < need {
+	if up := g.healthPoller.poll(ctx, withoutPeer(rest, g.cfg.ID), need, transport.NoProbe); len(up) < need {
 		return fmt.Errorf("only %d of the %d remaining members are reachable, which is no quorum", len(up)+1, len(rest))
 	}
-	if !g.leadsTerm(term) {
+	if !g.isLeaderOfTerm(term) {
 		return raft.ErrLeadershipLost
 	}
 	g.log.Info("removing member", "id", p.ID)
-	return awaitFuture(ctx, g.raft.RemoveServer(raft.ServerID(p.ID), 0, time.Duration(g.c.Timeout)))
+	return awaitFuture(ctx, g.raft.RemoveServer(raft.ServerID(p.ID), 0, time.Duration(g.cfg.Timeout)))
 }
 
-// changesMembers reports whether logs is a membership change that this node appends as the leader.
-func changesMembers(r *raft.Raft, logs []*raft.Log) bool {
+// isMemberChangeByLeader reports whether logs is a membership change that this node appends as the leader.
+func isMemberChangeByLeader(r *raft.Raft, logs []*raft.Log) bool {
 	return r != nil && len(logs) == 1 && logs[0].Type == raft.LogConfiguration && r.State() == raft.Leader
 }
 
@@ -228,7 +228,7 @@ const memberChangeRetryInterval = 50 * time.Millisecond
 // library adopts a leader's new configuration even if it could not be stored (raft@v1.8.0 raft.go:1236), and would then
 // count a different quorum than the other nodes.
 func shouldRetryMemberChange(r *raft.Raft, logs []*raft.Log) bool {
-	if !changesMembers(r, logs) {
+	if !isMemberChangeByLeader(r, logs) {
 		return false
 	}
 	<-time.After(memberChangeRetryInterval)

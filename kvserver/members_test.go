@@ -19,13 +19,13 @@ func (k *testCluster) changeMember(kind string, shard int, p Peer) (int, string)
 	k.tb.Helper()
 	body, _ := json.Marshal(MemberRequest{shard, p})
 	var e struct{ Error string }
-	return k.admin(k.leaderOf(shard), "POST", "/members/"+kind, string(body), &e), e.Error
+	return k.callAdmin(k.waitForLeaderOf(shard), "POST", "/members/"+kind, string(body), &e), e.Error
 }
 
 func (k *testCluster) mustPost(i int, path, body string) {
 	k.tb.Helper()
 	var e struct{ Error string }
-	if status := k.admin(i, "POST", path, body, &e); status != 200 {
+	if status := k.callAdmin(i, "POST", path, body, &e); status != 200 {
 		k.tb.Fatalf("POST %s %s: %d %s", path, body, status, e.Error)
 	}
 }
@@ -33,11 +33,11 @@ func (k *testCluster) mustPost(i int, path, body string) {
 // A flakyLog fails the first attempt to store each membership change.
 type flakyLog struct {
 	raft.LogStore
-	failed *atomic.Uint64
+	lastFailedIndex *atomic.Uint64
 }
 
 func (l flakyLog) StoreLogs(logs []*raft.Log) error {
-	if e := logs[0]; e.Type == raft.LogConfiguration && e.Index > 1 && l.failed.Swap(e.Index) != e.Index {
+	if e := logs[0]; e.Type == raft.LogConfiguration && e.Index > 1 && l.lastFailedIndex.Swap(e.Index) != e.Index {
 		return errors.New("disk error")
 	}
 	return l.LogStore.StoreLogs(logs)
@@ -45,16 +45,16 @@ func (l flakyLog) StoreLogs(logs []*raft.Log) error {
 
 // TestMemberCanBeReplacedAndChangeSurvivesRestart adds an empty node after a compaction, removes the first leader, and
 // restarts the other nodes.
-func TestReplaceAMember(t *testing.T) {
+func TestMemberCanBeReplacedAndChangeSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	const shards = 2
-	conf := testConfigs(t, 4, func(c *Config) { c.Shards, c.Log, c.Kick = shards, "bolt", true })
+	conf := newTestConfigs(t, 4, func(c *Config) { c.Shards, c.Log, c.Kick = shards, "bolt", true })
 	all := conf[0].Peers
 	for i := range 3 {
 		conf[i].Peers = all[:3]
 	}
 	conf[3].Join = true
-	k := &testCluster{tb: t, conf: conf, nodes: make([]*testNode, 4)}
+	k := &testCluster{tb: t, configs: conf, nodes: make([]*testNode, 4)}
 	k.wrapStore = func(s raft.LogStore) raft.LogStore { return flakyLog{s, new(atomic.Uint64)} }
 	k.startAll(nil)
 	keys := make([]string, shards)
@@ -62,17 +62,17 @@ func TestReplaceAMember(t *testing.T) {
 		keys[slots.ShardOf(fmt.Sprint(i), shards)] = fmt.Sprint(i)
 	}
 	for shard, key := range keys {
-		k.dial(k.leaderOf(shard)).mustReply("OK", "SET", key, "v")
+		k.dial(k.waitForLeaderOf(shard)).mustReply("OK", "SET", key, "v")
 	}
-	if got := k.dial(3).do("GET", keys[0]); !isError(got, "MOVED") {
+	if got := k.dial(3).do("GET", keys[0]); !isErrorReply(got, "MOVED") {
 		t.Errorf("a node that has not joined replies %s, want a redirect", got)
 	}
 
 	var before, after Storage
-	k.admin(0, "GET", "/storage", "", &before)
+	k.callAdmin(0, "GET", "/storage", "", &before)
 	k.mustPost(0, "/compact", "")
 	k.mustPost(0, "/defragment", "")
-	k.admin(0, "GET", "/storage", "", &after)
+	k.callAdmin(0, "GET", "/storage", "", &after)
 	if after.SnapshotIndex <= before.SnapshotIndex || after.FirstIndex <= before.FirstIndex ||
 		(after.FileInode != 0 && after.FileInode == before.FileInode) {
 		t.Errorf("storage went from %+v to %+v, want a snapshot, a shorter log and a new file", before, after)
@@ -88,7 +88,7 @@ func TestReplaceAMember(t *testing.T) {
 		{"add", Peer{"n5", "nowhere", all[3].Client}, 400, "host:port"},
 		{"add", Peer{"n5", all[1].Raft, all[3].Client}, 400, "n2 is a member"},
 		{"add", Peer{"n5", all[3].Raft + "1", all[3].Client}, 409, "must run"},
-		{"remove", all[k.leaderOf(0)], 409, "transfer the leadership first"},
+		{"remove", all[k.waitForLeaderOf(0)], 409, "transfer the leadership first"},
 		{"remove", Peer{ID: "n5"}, 200, ""},
 	} {
 		if status, why := k.changeMember(tt.kind, 0, tt.peer); status != tt.status || !strings.Contains(why, tt.want) {
@@ -102,7 +102,7 @@ func TestReplaceAMember(t *testing.T) {
 				t.Fatal(status, why)
 			}
 		}
-		k.mustPost(k.leaderOf(shard), "/transfer", fmt.Sprintf(`{"shard":%d,"to":"n4"}`, shard))
+		k.mustPost(k.waitForLeaderOf(shard), "/transfer", fmt.Sprintf(`{"shard":%d,"to":"n4"}`, shard))
 		if status, why := k.changeMember("remove", shard, all[0]); status != 200 {
 			t.Fatal(status, why)
 		}
@@ -120,18 +120,18 @@ func TestReplaceAMember(t *testing.T) {
 	}
 	for i := 1; i < 4; i++ {
 		k.start(i, nil)
-		eventually(t, "new membership", func() bool { return slices.Equal(k.nodes[i].s.status().Peers, all[1:]) })
+		eventually(t, "new membership", func() bool { return slices.Equal(k.nodes[i].srv.status().Peers, all[1:]) })
 	}
 	for shard, key := range keys {
-		k.dial(k.leaderOf(shard)).mustReply(`"v"`, "GET", key)
+		k.dial(k.waitForLeaderOf(shard)).mustReply(`"v"`, "GET", key)
 	}
 }
 
 func TestReadQuorumFollowsMembershipChanges(t *testing.T) {
-	f := &readConfirmer{c: Config{ID: "n1"}}
+	f := &readConfirmer{cfg: Config{ID: "n1"}}
 	f.setVoters([]Peer{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}})
-	c := &call{res: make([]result, 1)}
-	f.waiting, f.seq, f.lastSeq = []pendingOp{{c: c, gen: c.begin(1)}}, []uint64{1}, 1
+	c := &call{results: make([]result, 1)}
+	f.waiting, f.waitingSeqs, f.lastSeq = []pendingOp{{call: c, generation: c.begin(1)}}, []uint64{1}, 1
 	f.peers[0].confirmedSeq = 1
 	f.setVoters([]Peer{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}})
 	f.setVoters([]Peer{{ID: "n1"}, {ID: "n3"}, {ID: "n4"}})

@@ -9,8 +9,8 @@ import (
 	"brownout/kvserver/internal/transport"
 )
 
-// A peerLink is Raft's network transport, extended with the operations that kvserver needs.
-type peerLink interface {
+// A peerTransport is Raft's network transport, extended with the operations that kvserver needs.
+type peerTransport interface {
 	raft.Transport
 	raft.WithPreVote
 	raft.WithClose
@@ -29,15 +29,15 @@ type peerLink interface {
 	Health(addr raft.ServerAddress, probe transport.Probe) (transport.Health, error)
 }
 
-// A meteredTransport wraps a peerLink. It measures AppendEntries calls, and reports the send time of each message that
+// A meteredTransport wraps a peerTransport. It measures AppendEntries calls, and reports the send time of each message that
 // a peer accepts, for read leases.
 type meteredTransport struct {
-	peerLink
+	peerTransport
 	// onAccepted is called for each message that a peer accepts. It must be set before Raft starts.
 	onAccepted func(peer raft.ServerID, term uint64, sent time.Time)
 
-	rpcs, failed atomic.Uint64
-	rtt          histogram
+	rpcs, failedRPCs atomic.Uint64
+	rtt              histogram
 }
 
 // AppendEntries implements [raft.Transport].
@@ -45,10 +45,10 @@ func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 	resp *raft.AppendEntriesResponse,
 ) error {
 	sent := time.Now()
-	err := t.peerLink.AppendEntries(id, addr, req, resp)
+	err := t.peerTransport.AppendEntries(id, addr, req, resp)
 	t.rpcs.Add(1)
 	if err != nil {
-		t.failed.Add(1)
+		t.failedRPCs.Add(1)
 		return err
 	}
 	t.rtt.record(time.Since(sent))
@@ -59,9 +59,9 @@ func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 }
 
 // transportConfig returns the settings of the connections to peers.
-func (c Config) transport() transport.Config {
+func (c Config) transportConfig() transport.Config {
 	t := transport.Config{
-		Addr: c.Raft, Groups: c.Shards, Heartbeat: time.Duration(c.Heartbeat), AcceptStale: c.Bug == bugStaleTerm,
+		Addr: c.Raft, Groups: c.Shards, Heartbeat: time.Duration(c.Heartbeat), AcceptStale: c.Bug == bugStaleTermAccepted,
 		RPCTimeout: time.Duration(c.RPCTimeout), PeerTimeout: time.Duration(c.PeerTimeout),
 	}
 	for _, p := range c.Peers {

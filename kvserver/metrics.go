@@ -134,60 +134,60 @@ type RuntimeH struct {
 func (s *server) metrics() Metrics {
 	now := time.Now()
 	m := Metrics{
-		AtNS: now.UnixNano(), UptimeNS: now.Sub(s.started).Nanoseconds(),
-		Clients: s.front.clients.Load(), Commands: s.front.commands.Load(), Failures: s.front.failures.Load(),
-		Codec: s.codec.summary(), Defences: s.defences(),
+		AtNS: now.UnixNano(), UptimeNS: now.Sub(s.startedAt).Nanoseconds(),
+		Clients: s.front.openConns.Load(), Commands: s.front.commandCount.Load(), Failures: s.front.errorReplies.Load(),
+		Codec: s.codec.summary(), Defences: s.defenceCounts(),
 		Locks: Locks{
-			Mode: s.c.Lock, Shards: s.c.LockShards, ApplyWait: s.locks.applyWait.summary(),
-			ApplyHold: s.locks.applyHold.summary(),
-			ReadWait:  s.locks.readWait.summary(), ReadHold: s.locks.readHold.summary(),
+			Mode: s.cfg.Lock, Shards: s.cfg.LockShards, ApplyWait: s.lockTimings.applyWait.summary(),
+			ApplyHold: s.lockTimings.applyHold.summary(),
+			ReadWait:  s.lockTimings.readWait.summary(), ReadHold: s.lockTimings.readHold.summary(),
 		},
-		Raft: s.groups[0].stats(), Runtime: runtimeMetrics(),
+		Raft: s.groups[0].raftStats(), Runtime: runtimeMetrics(),
 	}
 	var commit, store, fsync, wait, rtt []*histogram
 	for i, g := range s.groups {
 		commit = append(commit, &g.writes.commitLatency)
-		store = append(store, &g.store.meter.store)
-		fsync = append(fsync, &g.store.meter.fsync)
-		wait = append(wait, &g.reads.wait)
+		store = append(store, &g.store.meteredLog.storeLatency)
+		fsync = append(fsync, &g.store.meteredLog.fsyncLatency)
+		wait = append(wait, &g.reads.waitLatency)
 		rtt = append(rtt, &g.trans.rtt)
 		ahead, asked := g.trans.SentAhead()
 		one := ShardMetrics{
-			Entries: g.writes.entries.Load(), EntryCommands: g.writes.commands.Load(),
+			Entries: g.writes.committedEntries.Load(), EntryCommands: g.writes.committedCommands.Load(),
 			Queued: g.writes.queueLength(),
 		}
 		m.Entries += one.Entries
 		m.EntryCommands += one.EntryCommands
 		m.Queued += one.Queued
-		m.StoreEntries += g.store.meter.entries.Load()
-		m.StoreBytes += g.store.meter.bytes.Load()
-		m.ReadsConfirmed += g.reads.confirmed.Load()
-		m.ReadRounds += g.reads.rounds.Load()
+		m.StoreEntries += g.store.meteredLog.entries.Load()
+		m.StoreBytes += g.store.meteredLog.bytes.Load()
+		m.ReadsConfirmed += g.reads.confirmedReads.Load()
+		m.ReadRounds += g.reads.heartbeatsSent.Load()
 		m.PeerRPCs += g.trans.rpcs.Load()
-		m.PeerFailed += g.trans.failed.Load()
+		m.PeerFailed += g.trans.failedRPCs.Load()
 		m.SentAhead += ahead
 		m.AheadAsked += asked
 		if len(s.groups) == 1 {
 			break
 		}
 		one.Commit = g.writes.commitLatency.summary()
-		one.Store = g.store.meter.store.summary()
-		one.ReadWait = g.reads.wait.summary()
+		one.Store = g.store.meteredLog.storeLatency.summary()
+		one.ReadWait = g.reads.waitLatency.summary()
 		one.Raft = m.Raft
 		if i > 0 {
-			one.Raft = g.stats()
+			one.Raft = g.raftStats()
 		}
 		m.Shards = append(m.Shards, one)
 	}
-	if s.c.Downstream != nil {
-		d := &s.downstreamMeter
+	if s.cfg.Downstream != nil {
+		d := &s.downstreamStats
 		m.Downstream = &DownstreamMetrics{
 			Writes: d.writes.Load(), Failed: d.failed.Load(), Dropped: d.dropped.Load(), Retried: d.retried.Load(),
 			Late: d.timedOut.Load(),
 			Took: d.attemptLatency.summary(), Wait: d.wait.summary(),
 		}
 		for _, g := range s.groups {
-			m.Downstream.Queued += g.writes.writeThrough.queueLength()
+			m.Downstream.Queued += g.writes.cacheWriter.queueLength()
 		}
 	}
 	m.Commit = summaryOf(commit...)
@@ -229,7 +229,7 @@ func runtimeMetrics() Runtime {
 		if samples[i].Value.Kind() != metrics.KindFloat64Histogram {
 			return RuntimeH{}
 		}
-		return summarize(samples[i].Value.Float64Histogram())
+		return summarizeRuntimeHistogram(samples[i].Value.Float64Histogram())
 	}
 	return Runtime{
 		Procs:      runtime.GOMAXPROCS(0),
@@ -240,7 +240,7 @@ func runtimeMetrics() Runtime {
 	}
 }
 
-func summarize(h *metrics.Float64Histogram) (out RuntimeH) {
+func summarizeRuntimeHistogram(h *metrics.Float64Histogram) (out RuntimeH) {
 	for _, n := range h.Counts {
 		out.Count += n
 	}
@@ -285,12 +285,12 @@ func (s *server) infoText() string {
 	section("Server", "redis_version", redisVersion, "redis_mode", redisMode, "server_name", "kvserver",
 		"go_version", st.Go, "os", runtime.GOOS, "node_id", st.ID, "uptime_in_seconds", st.UptimeNS/1e9,
 		"server_time_usec", s.clock.now().UnixMicro())
-	section("Clients", "connected_clients", m.Clients, "maxclients", s.c.MaxClients)
+	section("Clients", "connected_clients", m.Clients, "maxclients", s.cfg.MaxClients)
 	section("Memory", "used_memory", m.Runtime.HeapBytes, "total_memory", m.Runtime.TotalBytes)
 	section("Persistence", "log_store", st.Log, "snapshot_index", st.Snapshot,
 		"store_p50_us", m.Store.P50NS/1000, "store_p99_us", m.Store.P99NS/1000)
-	section("Stats", "total_connections_received", s.front.accepted.Load(), "rejected_connections",
-		s.front.rejected.Load(),
+	section("Stats", "total_connections_received", s.front.acceptedConns.Load(), "rejected_connections",
+		s.front.rejectedConns.Load(),
 		"total_commands_processed", m.Commands, "total_error_replies", m.Failures,
 		"entries_committed", m.Entries, "commands_committed", m.EntryCommands)
 	section("Replication", "role", s.front.role(), "connected_slaves", max(len(st.Peers)-1, 0))
@@ -299,8 +299,8 @@ func (s *server) infoText() string {
 	raft := []any{
 		"raft_role", st.Role, "leader", st.Leader, "leader_client", st.LeaderClient, "term", st.Term,
 		"commit_index", st.Commit, "applied_index", st.Applied, "last_index", st.LastIndex,
-		"reads", st.Reads, "readable", st.Readable, "heartbeat", s.c.Heartbeat, "election", s.c.Election,
-		"lease", s.c.Lease,
+		"reads", st.Reads, "readable", st.Readable, "heartbeat", s.cfg.Heartbeat, "election", s.cfg.Election,
+		"lease", s.cfg.Lease,
 	}
 	for i, p := range st.Peers {
 		raft = append(raft, fmt.Sprintf("peer%d", i), fmt.Sprintf("id=%s,raft=%s,client=%s", p.ID, p.Raft, p.Client))

@@ -2,5 +2,7 @@ package kvserver
 
 import "syscall"
 
-// dieWithParent returns attributes that kill a child process when the test process exits, for any reason.
-func dieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
+// killWithParentAttr returns attributes that kill a child process when the test process exits, for any reason.
+func killWithParentAttr() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+}

@@ -4,4 +4,4 @@ package kvserver
 
 import "syscall"
 
-func dieWithParent() *syscall.SysProcAttr { return nil }
+func killWithParentAttr() *syscall.SysProcAttr { return nil }

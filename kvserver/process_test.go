@@ -31,30 +31,30 @@ func TestMain(m *testing.M) {
 // startProcesses starts the nodes of a cluster as processes and waits for a leader.
 func startProcesses(tb testing.TB, n int, tune func(*Config)) *testCluster {
 	tb.Helper()
-	k := &testCluster{tb: tb, conf: testConfigs(tb, n, tune), procs: make([]*exec.Cmd, n)}
+	k := &testCluster{tb: tb, configs: newTestConfigs(tb, n, tune), procs: make([]*exec.Cmd, n)}
 	tb.Cleanup(func() {
 		for i := range k.procs {
 			k.kill(i)
 		}
 	})
-	for i := range k.conf {
-		k.spawn(i)
+	for i := range k.configs {
+		k.startProcess(i)
 	}
-	k.leaderProcess()
+	k.waitForLeaderProcess()
 	return k
 }
 
-func (k *testCluster) spawn(i int) {
+func (k *testCluster) startProcess(i int) {
 	k.tb.Helper()
-	data, err := json.Marshal(k.conf[i])
+	data, err := json.Marshal(k.configs[i])
 	if err != nil {
 		k.tb.Fatal(err)
 	}
-	path := k.conf[i].Dir + ".json"
+	path := k.configs[i].Dir + ".json"
 	if err := os.WriteFile(path, data, 0o644); err != nil {
 		k.tb.Fatal(err)
 	}
-	stderr, err := os.OpenFile(filepath.Join(filepath.Dir(path), k.conf[i].ID+".err"),
+	stderr, err := os.OpenFile(filepath.Join(filepath.Dir(path), k.configs[i].ID+".err"),
 		os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		k.tb.Fatal(err)
@@ -67,7 +67,7 @@ func (k *testCluster) spawn(i int) {
 	cmd := exec.Command(self)
 	cmd.Env = append(os.Environ(), "KVSERVER_TEST_NODE="+path)
 	cmd.Stderr = stderr
-	cmd.SysProcAttr = dieWithParent()
+	cmd.SysProcAttr = killWithParentAttr()
 	if err := cmd.Start(); err != nil {
 		k.tb.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func (k *testCluster) kill(i int) {
 }
 
 // waitForLeaderProcess waits until a node process is the leader and can serve reads, and returns its index.
-func (k *testCluster) leaderProcess() int {
+func (k *testCluster) waitForLeaderProcess() int {
 	k.tb.Helper()
 	found := -1
 	eventually(k.tb, "a leader", func() bool {
@@ -93,7 +93,7 @@ func (k *testCluster) leaderProcess() int {
 				continue
 			}
 			var st Status
-			if k.tryStatus(i, &st) == nil && st.Readable {
+			if k.fetchStatus(i, &st) == nil && st.Readable {
 				found = i
 			}
 		}
@@ -102,10 +102,10 @@ func (k *testCluster) leaderProcess() int {
 	return found
 }
 
-func (k *testCluster) tryStatus(i int, st *Status) error {
+func (k *testCluster) fetchStatus(i int, st *Status) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	resp, err := k.request(ctx, i, "GET", "/status", "")
+	resp, err := k.sendAdminRequest(ctx, i, "GET", "/status", "")
 	if err != nil {
 		return err
 	}

@@ -17,9 +17,9 @@ import (
 // A call carries a batch of commands and their results between a client connection and the proposer or the
 // readConfirmer. It completes when all commands have a result, and is then reused.
 type call struct {
-	ops    []op
-	shards []uint8 // the shard of each op
-	res    []result
+	ops     []op
+	shards  []uint8 // the shard of each op
+	results []result
 
 	finished    atomic.Bool   // set when every op has its result
 	notify      chan struct{} // signaled when finished is set
@@ -29,10 +29,10 @@ type call struct {
 
 	// mu guards the following fields. generation counts the uses of the call, so that a late result of an earlier use
 	// is ignored.
-	mu        sync.Mutex
-	gen       uint64
-	remaining int
-	times     stageTimes
+	mu            sync.Mutex
+	generation    uint64
+	unansweredOps int
+	times         stageTimes
 }
 
 // stageTimes holds the trace timestamps of the processing stages that the front end cannot observe itself (see
@@ -48,18 +48,18 @@ func newCall(notify chan struct{}) *call { return &call{notify: notify} }
 func (c *call) begin(n int) (gen uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.gen++
-	c.remaining = n
-	clear(c.res[:n])
-	return c.gen
+	c.generation++
+	c.unansweredOps = n
+	clear(c.results[:n])
+	return c.generation
 }
 
 // A pendingOp is a command that waits for its result. It refers to one op in one generation (use) of a call.
 type pendingOp struct {
-	c        *call
-	gen      uint64
-	i        int
-	queuedAt time.Time
+	call       *call
+	generation uint64
+	opIndex    int
+	queuedAt   time.Time
 }
 
 // answer sets the command's result, unless it already has one.
@@ -67,18 +67,18 @@ func (s pendingOp) answer(r result) { s.answerWithTimes(r, stageTimes{}) }
 
 // answerWithTimes is like answer, and also records the stage times of a command that was applied.
 func (s pendingOp) answerWithTimes(r result, at stageTimes) {
-	s.c.mu.Lock()
-	defer s.c.mu.Unlock()
-	if s.c.gen != s.gen || s.c.remaining == 0 || s.c.res[s.i].code != 0 {
+	s.call.mu.Lock()
+	defer s.call.mu.Unlock()
+	if s.call.generation != s.generation || s.call.unansweredOps == 0 || s.call.results[s.opIndex].code != 0 {
 		return
 	}
-	s.c.res[s.i] = r
-	at.queued = s.c.times.queued
-	s.c.times = at
-	s.c.remaining--
-	if s.c.remaining == 0 {
-		s.c.finished.Store(true)
-		trySignal(s.c.notify)
+	s.call.results[s.opIndex] = r
+	at.queued = s.call.times.queued
+	s.call.times = at
+	s.call.unansweredOps--
+	if s.call.unansweredOps == 0 {
+		s.call.finished.Store(true)
+		trySignal(s.call.notify)
 	}
 }
 
@@ -86,17 +86,17 @@ func (s pendingOp) answerWithTimes(r result, at stageTimes) {
 // flight form the next entry. Only one entry is in flight, since more would make batches smaller and lower the
 // throughput.
 type proposer struct {
-	raft         *raft.Raft
-	limits       Config
-	redirect     func() string // returns the MOVED or UNAVAIL reply of a node that is not the leader
-	leaderTerm   func() (term uint64, ok bool)
-	tracer       *stages.Recorder
-	group        uint8 // the shard number, for trace records
-	codec        *codecState
-	wake         chan struct{}
-	busy         chan struct{} // a semaphore that is held while an entry is in flight, or while writes are suspended
-	dirty        dirtyState
-	writeThrough *writeThrough // writes to the downstream cache; nil if there is no cache
+	raft          *raft.Raft
+	cfg           Config
+	redirectReply func() string // returns the MOVED or UNAVAIL reply of a node that is not the leader
+	leaderTerm    func() (term uint64, ok bool)
+	tracer        *stages.Recorder
+	group         uint8 // the shard number, for trace records
+	codec         *codecState
+	wake          chan struct{}
+	busy          chan struct{} // a semaphore that is held while an entry is in flight, or while writes are suspended
+	uncommitted   uncommittedSets
+	cacheWriter   *cacheWriter // writes to the downstream cache; nil if there is no cache
 
 	mu          sync.Mutex
 	closed      bool
@@ -104,14 +104,14 @@ type proposer struct {
 	queuedBytes int
 	inflight    []pendingOp
 
-	entries, commands atomic.Uint64
-	commitLatency     histogram
-	dropped           shedCounters
+	committedEntries, committedCommands atomic.Uint64
+	commitLatency                       histogram
+	shedCounts                          shedCounters
 }
 
-func newProposer(r *raft.Raft, limits Config, codec *codecState, redirect func() string) *proposer {
+func newProposer(r *raft.Raft, cfg Config, codec *codecState, redirect func() string) *proposer {
 	return &proposer{
-		raft: r, limits: limits, codec: codec, redirect: redirect,
+		raft: r, cfg: cfg, codec: codec, redirectReply: redirect,
 		wake: make(chan struct{}, 1), busy: make(chan struct{}, 1),
 	}
 }
@@ -138,16 +138,16 @@ func (p *proposer) submit(c *call) (refused string) {
 	switch _, leads := p.leaderTerm(); { // checked under mu, so that failAfterResign sees every accepted write
 	case !leads:
 		p.mu.Unlock()
-		return p.redirect()
+		return p.redirectReply()
 	case p.closed:
 		p.mu.Unlock()
 		return replyShuttingDown
-	case len(p.queue)+len(c.ops) > p.limits.MaxQueue, p.queuedBytes+size > p.limits.MaxQueueBytes && len(p.queue) > 0:
+	case len(p.queue)+len(c.ops) > p.cfg.MaxQueue, p.queuedBytes+size > p.cfg.MaxQueueBytes && len(p.queue) > 0:
 		p.mu.Unlock()
 		return "UNAVAIL too many writes are waiting (max_queue, max_queue_bytes)"
 	}
-	if p.limits.Bug == bugDirtyRead {
-		p.dirty.recordSets(c.ops)
+	if p.cfg.Bug == bugDirtyRead {
+		p.uncommitted.recordSets(c.ops)
 	}
 	gen := c.begin(len(c.ops))
 	c.times = stageTimes{queued: p.tracer.At(now)}
@@ -196,18 +196,18 @@ func (p *proposer) takeBatch(entry *[]op, encoder *entryEncoder) []pendingOp {
 	batchBytes := 0
 	n := 0
 	for _, s := range p.queue {
-		if len(p.inflight) >= p.limits.MaxBatch || batchBytes >= p.limits.MaxBatchBytes {
+		if len(p.inflight) >= p.cfg.MaxBatch || batchBytes >= p.cfg.MaxBatchBytes {
 			break
 		}
-		weight := encoder.sizeEstimate(&s.c.ops[s.i])
-		if batchBytes+weight > p.limits.MaxBatchBytes && len(p.inflight) > 0 {
+		weight := encoder.sizeEstimate(&s.call.ops[s.opIndex])
+		if batchBytes+weight > p.cfg.MaxBatchBytes && len(p.inflight) > 0 {
 			break
 		}
 		n++
 		batchBytes += weight
-		bytes += s.c.ops[s.i].size()
+		bytes += s.call.ops[s.opIndex].size()
 		p.inflight = append(p.inflight, s)
-		*entry = append(*entry, s.c.ops[s.i])
+		*entry = append(*entry, s.call.ops[s.opIndex])
 	}
 	rest := copy(p.queue, p.queue[n:])
 	clear(p.queue[rest:])
@@ -237,22 +237,22 @@ func (p *proposer) propose(batch []pendingOp, ops []op, encoder *entryEncoder) {
 		return
 	}
 	encoded := p.tracer.Now()
-	f := p.raft.Apply(entry, time.Duration(p.limits.Timeout))
+	f := p.raft.Apply(entry, time.Duration(p.cfg.Timeout))
 	end := p.injectProposalBugs(batch, ops, entry)
 	err = f.Error()
 	end()
 	if err == nil {
 		res := f.Response().([]result)
 		p.commitLatency.record(time.Since(start))
-		p.entries.Add(1)
-		p.commands.Add(uint64(len(res)))
+		p.committedEntries.Add(1)
+		p.committedCommands.Add(uint64(len(res)))
 		at := stageTimes{proposed: p.tracer.At(start), answered: p.tracer.Now(), index: f.Index()}
 		p.tracer.Note(&stages.Record{
 			Kind: stages.Encode, Group: p.group, Peer: stages.NoPeer, N: uint32(len(entry)), A: f.Index(), B: f.Index(),
 			T: [9]int64{stages.EncodeBegun: at.proposed, stages.EncodeDone: encoded},
 		})
-		if p.writeThrough != nil {
-			p.writeThrough.deliver(batch, ops, res, at)
+		if p.cacheWriter != nil {
+			p.cacheWriter.enqueue(batch, ops, res, at)
 			return
 		}
 		p.mu.Lock()
@@ -295,35 +295,35 @@ func (p *proposer) refuse(batch []pendingOp, text string) {
 func (p *proposer) replyForApplyError(err error) string {
 	switch {
 	case errors.Is(err, raft.ErrEnqueueTimeout):
-		return "UNAVAIL raft took no entry for " + p.limits.Timeout.String()
+		return "UNAVAIL raft took no entry for " + p.cfg.Timeout.String()
 	case errors.Is(err, raft.ErrNotLeader):
-		return p.redirect()
+		return p.redirectReply()
 	}
 	return "UNKNOWN " + err.Error()
 }
 
-// expire answers the commands that have waited longer than Config.Timeout. Queued commands are withdrawn and certainly
+// failTimedOut answers the commands that have waited longer than Config.Timeout. Queued commands are withdrawn and certainly
 // not executed; commands in flight have an unknown outcome.
-func (p *proposer) expire(now time.Time) {
-	limit := now.Add(-time.Duration(p.limits.Timeout))
+func (p *proposer) failTimedOut(now time.Time) {
+	limit := now.Add(-time.Duration(p.cfg.Timeout))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.inflight {
 		if s.queuedAt.Before(limit) {
-			s.answer(errorResult("UNKNOWN no answer from a quorum within " + p.limits.Timeout.String()))
+			s.answer(errorResult("UNKNOWN no answer from a quorum within " + p.cfg.Timeout.String()))
 		}
 	}
 	n := 0
 	for ; n < len(p.queue) && p.queue[n].queuedAt.Before(limit); n++ {
-		p.withdraw(p.queue[n], "UNAVAIL waited "+p.limits.Timeout.String()+" behind other writes and was withdrawn")
+		p.refuseQueuedWrite(p.queue[n], "UNAVAIL waited "+p.cfg.Timeout.String()+" behind other writes and was withdrawn")
 	}
 	p.queue = slices.Delete(p.queue, 0, n)
 	p.shed(now)
 }
 
-// withdraw refuses a queued write. The caller holds mu and removes the write from the queue.
-func (p *proposer) withdraw(s pendingOp, reply string) {
-	p.queuedBytes -= s.c.ops[s.i].size() // read the size before replying, because the call is reused after the reply
+// refuseQueuedWrite refuses a queued write. The caller holds mu and removes the write from the queue.
+func (p *proposer) refuseQueuedWrite(s pendingOp, reply string) {
+	p.queuedBytes -= s.call.ops[s.opIndex].size() // read the size before replying, because the call is reused after the reply
 	s.answer(errorResult(reply))
 }
 
@@ -344,7 +344,7 @@ func (p *proposer) shutdown() {
 
 // failAfterResign answers all writes of a leader that has resigned, without waiting for Raft.
 func (p *proposer) failAfterResign() {
-	redirect := p.redirect()
+	redirect := p.redirectReply()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.refuseQueue(redirect)
@@ -356,14 +356,14 @@ func (p *proposer) failAfterResign() {
 // refuseQueue withdraws all queued writes. The caller holds mu.
 func (p *proposer) refuseQueue(reply string) {
 	for _, s := range p.queue {
-		p.withdraw(s, reply)
+		p.refuseQueuedWrite(s, reply)
 	}
 	p.queue = slices.Delete(p.queue, 0, len(p.queue))
 }
 
 // failInflight answers the writes that are still in flight with UNKNOWN. It is called after the grace period of a
 // shutdown.
-func (p *proposer) abandon() {
+func (p *proposer) failInflight() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.inflight {

@@ -54,7 +54,7 @@ func (rc *readCache) lookUp(key []byte, now time.Time) (wait time.Duration, fail
 }
 
 // awaitReadCache waits until the keys of a batch of reads are in the cache, or refuses the reads.
-func (f *frontEnd) awaitReadCache(r *commandRun) {
+func (f *frontEnd) awaitReadCache(r *commandBatch) {
 	now := time.Now()
 	longest := time.Duration(0)
 	for i, o := range r.call.ops {
@@ -64,7 +64,7 @@ func (f *frontEnd) awaitReadCache(r *commandRun) {
 		wait, failed := f.cache.lookUp(o.args[0], now)
 		longest = max(longest, wait)
 		if failed != "" {
-			r.refuse(int(r.call.shards[i]), failed, len(f.groups))
+			r.refuseReads(int(r.call.shards[i]), failed, len(f.groups))
 		}
 	}
 	if longest > 0 {

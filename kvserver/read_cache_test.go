@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestAColdCacheWarmsOnlyIfMissesCompleteInTime(t *testing.T) {
+func TestColdCacheWarmsUpOnlyIfMissesDoNotTimeOut(t *testing.T) {
 	const keys, ms = 500, Duration(time.Millisecond)
 	for name, tt := range map[string]struct {
 		perS         int

@@ -36,7 +36,7 @@ import (
 //
 // Raft's own [raft.Raft.VerifyLeader] does not guarantee (2). Its futures count any successful response that arrives
 // after they were registered (raft@v1.8.0 replication.go:437 and 664 call notifyAll), even the response to a message
-// sent before the read began, whose sender may have been deposed since. TestReadIsNotServedByAnOldHeartbeat shows it
+// sent before the read began, whose sender may have been deposed since. TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat shows it
 // returning nil on a leader whose successor has already acknowledged a write. Therefore the readConfirmer sends the
 // heartbeats of (2) itself. They are ordinary Raft heartbeats on Raft's own transport, sent one at a time to each peer,
 // and each confirms all reads that arrived before it was sent. They need neither Raft's main loop nor the disk, so a
@@ -69,14 +69,14 @@ import (
 // Mode "local" (or READONLY on a connection) contacts no other node. Reads may be arbitrarily stale, on a deposed
 // leader as on a follower.
 type readConfirmer struct {
-	c            Config
-	raft         *raft.Raft
-	trans        peerLink
-	redirect     func() string
-	header       raft.RPCHeader
-	clock        *wallClock    // the clock that leases are measured on
-	peersChanged chan struct{} // signaled when the set of peers has changed
-	resignedTerm atomic.Uint64 // the last term whose leadership this node gave up, bypassing Raft (see group.resign)
+	cfg           Config
+	raft          *raft.Raft
+	trans         peerTransport
+	redirectReply func() string
+	header        raft.RPCHeader
+	clock         *wallClock    // the clock that leases are measured on
+	peersChanged  chan struct{} // signaled when the set of peers has changed
+	resignedTerm  atomic.Uint64 // the last term whose leadership this node gave up, bypassing Raft (see group.resign)
 
 	mu          sync.Mutex
 	peers       []*peerState // the other voters
@@ -90,12 +90,12 @@ type readConfirmer struct {
 	lastSeq        uint64      // sequence number of the latest read
 	sentSeq        uint64      // a heartbeat has been sent for all reads up to this sequence number
 	waiting        []pendingOp // unconfirmed reads, oldest first; waitingSeqs holds their sequence numbers
-	seq            []uint64
+	waitingSeqs    []uint64
 	closed         bool // set at shutdown, after which a waiting read would never be answered
 
-	confirmed, rounds atomic.Uint64
-	wait              histogram
-	dropped           shedCounters
+	confirmedReads, heartbeatsSent atomic.Uint64
+	waitLatency                    histogram
+	shedCounts                     shedCounters
 }
 
 // A peerState tracks the heartbeats that one peer has accepted. Guarded by readConfirmer.mu.
@@ -107,9 +107,9 @@ type peerState struct {
 	lastAcceptedSentAt time.Time     // send time of the newest message that the peer has accepted in this term
 }
 
-func newReadConfirmer(c Config, r *raft.Raft, t peerLink, redirect func() string) *readConfirmer {
+func newReadConfirmer(c Config, r *raft.Raft, t peerTransport, redirect func() string) *readConfirmer {
 	f := &readConfirmer{
-		c: c, raft: r, trans: t, redirect: redirect, clock: new(wallClock),
+		cfg: c, raft: r, trans: t, redirectReply: redirect, clock: new(wallClock),
 		peersChanged: make(chan struct{}, 1),
 	}
 	f.header = raft.RPCHeader{
@@ -129,7 +129,7 @@ func (f *readConfirmer) setVoters(voters []Peer) {
 	old := f.peers
 	f.peers = nil
 	f.peersNeeded = len(voters) / 2
-	for _, v := range withoutPeer(voters, f.c.ID) {
+	for _, v := range withoutPeer(voters, f.cfg.ID) {
 		if i := slices.IndexFunc(old, func(p *peerState) bool { return p.Peer == v }); i >= 0 {
 			f.peers, old = append(f.peers, old[i]), slices.Delete(old, i, i+1)
 			continue
@@ -148,8 +148,8 @@ func (f *readConfirmer) setVoters(voters []Peer) {
 
 // run starts a heartbeat goroutine for each voter, until ctx ends.
 func (f *readConfirmer) run(ctx context.Context) error {
-	var probes sync.WaitGroup
-	defer probes.Wait()
+	var heartbeatLoops sync.WaitGroup
+	defer heartbeatLoops.Wait()
 	for {
 		select {
 		case <-ctx.Done():
@@ -158,7 +158,7 @@ func (f *readConfirmer) run(ctx context.Context) error {
 		}
 		f.mu.Lock()
 		for _, p := range f.newPeers {
-			probes.Go(func() { f.heartbeatLoop(ctx, p) })
+			heartbeatLoops.Go(func() { f.heartbeatLoop(ctx, p) })
 		}
 		f.newPeers = nil
 		f.mu.Unlock()
@@ -186,7 +186,7 @@ func (f *readConfirmer) confirm(s pendingOp) (now bool, refused string) {
 		return true, ""
 	}
 	if !ok {
-		return false, f.redirect()
+		return false, f.redirectReply()
 	}
 	at := time.Now()
 	f.mu.Lock()
@@ -198,16 +198,16 @@ func (f *readConfirmer) confirm(s pendingOp) (now bool, refused string) {
 	if f.term != term {
 		return false, "UNAVAIL leadership is changing"
 	}
-	if f.barrierTerm == term && (f.peersNeeded == 0 || (f.c.Reads == "lease" && f.hasLease(f.clock.at(at)))) {
+	if f.barrierTerm == term && (f.peersNeeded == 0 || (f.cfg.Reads == "lease" && f.hasLease(f.clock.timeAt(at)))) {
 		return true, ""
 	}
-	if len(f.waiting) >= f.c.MaxQueue {
+	if len(f.waiting) >= f.cfg.MaxQueue {
 		return false, "UNAVAIL too many reads are waiting (max_queue)"
 	}
 	f.lastSeq++
 	s.queuedAt = at
 	f.waiting = append(f.waiting, s)
-	f.seq = append(f.seq, f.lastSeq)
+	f.waitingSeqs = append(f.waitingSeqs, f.lastSeq)
 	for _, p := range f.peers {
 		trySignal(p.wake)
 	}
@@ -220,7 +220,7 @@ func (f *readConfirmer) advanceTerm(term uint64) {
 	if term <= f.term {
 		return
 	}
-	f.refuse("UNAVAIL leadership was lost before the read was confirmed")
+	f.refuseWaiting("UNAVAIL leadership was lost before the read was confirmed")
 	f.term = term
 	for _, p := range f.peers {
 		p.confirmedSeq = 0
@@ -231,14 +231,14 @@ func (f *readConfirmer) advanceTerm(term uint64) {
 // hasLease reports whether a quorum has accepted a message sent less than Config.Lease before now.
 func (f *readConfirmer) hasLease(now time.Time) bool {
 	n := 0
-	if f.c.Bug == bugUnguardedLease {
+	if f.cfg.Bug == bugLeaseNeverExpires {
 		return true
 	}
 	if f.handedOverTerm != 0 && f.handedOverTerm == f.term {
 		return false
 	}
 	for _, p := range f.peers {
-		if now.Sub(p.lastAcceptedSentAt) < time.Duration(f.c.Lease) {
+		if now.Sub(p.lastAcceptedSentAt) < time.Duration(f.cfg.Lease) {
 			n++
 		}
 	}
@@ -252,8 +252,8 @@ func (f *readConfirmer) revokeLease(term uint64) {
 	f.handedOverTerm = max(f.handedOverTerm, term)
 }
 
-// refuse fails all waiting reads. The caller holds mu.
-func (f *readConfirmer) refuse(text string) {
+// refuseWaiting fails all waiting reads. The caller holds mu.
+func (f *readConfirmer) refuseWaiting(text string) {
 	for _, s := range f.waiting {
 		s.answer(errorResult(text))
 	}
@@ -265,7 +265,7 @@ func (f *readConfirmer) removeOldest(n int) {
 	rest := copy(f.waiting, f.waiting[n:])
 	clear(f.waiting[rest:])
 	f.waiting = f.waiting[:rest]
-	f.seq = f.seq[:copy(f.seq, f.seq[n:])]
+	f.waitingSeqs = f.waitingSeqs[:copy(f.waitingSeqs, f.waitingSeqs[n:])]
 }
 
 // releaseConfirmed answers the reads that a quorum has confirmed. The caller holds mu.
@@ -285,12 +285,12 @@ func (f *readConfirmer) releaseConfirmed() {
 	}
 	now := time.Now()
 	n := 0
-	for n < len(f.waiting) && f.seq[n] <= upTo {
-		f.wait.record(now.Sub(f.waiting[n].queuedAt))
+	for n < len(f.waiting) && f.waitingSeqs[n] <= upTo {
+		f.waitLatency.record(now.Sub(f.waiting[n].queuedAt))
 		f.waiting[n].answer(okResult)
 		n++
 	}
-	f.confirmed.Add(uint64(n))
+	f.confirmedReads.Add(uint64(n))
 	f.removeOldest(n)
 }
 
@@ -347,7 +347,7 @@ func (f *readConfirmer) sendHeartbeat(p *peerState) (reached bool) {
 	// A heartbeat confirms only reads that arrived before it was sent (condition 2 in the comment of readConfirmer).
 	// The heartbeat counts as sent after this check of the term.
 	if now, ok := f.leaderTerm(); !ok || now != term {
-		f.leadershipLost(term)
+		f.onLeadershipLost(term)
 		return true
 	}
 	req := raft.AppendEntriesRequest{RPCHeader: f.header, Term: term}
@@ -355,9 +355,9 @@ func (f *readConfirmer) sendHeartbeat(p *peerState) (reached bool) {
 	if err := f.trans.AppendEntries(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), &req, &resp); err != nil {
 		return false
 	}
-	f.rounds.Add(1)
+	f.heartbeatsSent.Add(1)
 	if resp.Term > term {
-		f.leadershipLost(term)
+		f.onLeadershipLost(term)
 		return true
 	}
 	f.mu.Lock()
@@ -370,12 +370,12 @@ func (f *readConfirmer) sendHeartbeat(p *peerState) (reached bool) {
 }
 
 // onLeadershipLost refuses the reads that wait for a confirmation in term.
-func (f *readConfirmer) leadershipLost(term uint64) {
-	text := f.redirect()
+func (f *readConfirmer) onLeadershipLost(term uint64) {
+	text := f.redirectReply()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.term == term {
-		f.refuse(text)
+		f.refuseWaiting(text)
 	}
 }
 
@@ -388,15 +388,15 @@ func (f *readConfirmer) markBarrierApplied(term uint64) {
 	f.releaseConfirmed()
 }
 
-// expire refuses reads that have waited too long. A read changes nothing, so its outcome is never unknown.
-func (f *readConfirmer) expire(now time.Time) {
-	limit := now.Add(-time.Duration(f.c.Timeout))
+// failTimedOut refuses reads that have waited too long. A read changes nothing, so its outcome is never unknown.
+func (f *readConfirmer) failTimedOut(now time.Time) {
+	limit := now.Add(-time.Duration(f.cfg.Timeout))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n := 0
 	for n < len(f.waiting) && f.waiting[n].queuedAt.Before(limit) {
 		f.waiting[n].answer(errorResult("UNAVAIL leadership was not confirmed by a quorum within " +
-			f.c.Timeout.String()))
+			f.cfg.Timeout.String()))
 		n++
 	}
 	f.removeOldest(n)
@@ -410,7 +410,7 @@ func (f *readConfirmer) shutdown() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closed = true
-	f.refuse(replyShuttingDown)
+	f.refuseWaiting(replyShuttingDown)
 }
 
 func (f *readConfirmer) currentTerm() uint64 {
@@ -420,7 +420,7 @@ func (f *readConfirmer) currentTerm() uint64 {
 }
 
 // canServeReads reports whether the barrier of term has been applied, which reads in that term require.
-func (f *readConfirmer) readyFor(term uint64) bool {
+func (f *readConfirmer) canServeReads(term uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.barrierTerm == term

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// TestKillLosesNoAcknowledgedWrite repeatedly kills all nodes, or only the leader, with kill -9 under load, and checks
+// TestKillingNodesLosesNoAcknowledgedWrite repeatedly kills all nodes, or only the leader, with kill -9 under load, and checks
 // that every acknowledged write survives. A killed leader's followers may have entries that were not in its own log.
-func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
+func TestKillingNodesLosesNoAcknowledgedWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts processes and waits for elections")
 	}
@@ -41,10 +41,10 @@ func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 				}
 				for i, cmd := range k.procs {
 					if cmd == nil {
-						k.spawn(i)
+						k.startProcess(i)
 					}
 				}
-				k.checkAcked(k.leaderProcess(), acked)
+				k.checkAcked(k.waitForLeaderProcess(), acked)
 			}
 			for i := range k.procs {
 				k.checkAcked(i, acked)
@@ -65,7 +65,7 @@ func (k *testCluster) checkAcked(i int, acked map[string]string) {
 	for _, key := range sortedKeys(acked) {
 		got, want := "", fmt.Sprintf("%q", acked[key])
 		eventually(k.tb, "leader that answers, or follower that has caught up", func() bool { // on a busy host the leader may change again
-			if got = c.do("GET", key); isError(got, "UNAVAIL", "MOVED") {
+			if got = c.do("GET", key); isErrorReply(got, "UNAVAIL", "MOVED") {
 				c.mustReply("OK", "READONLY")
 				return false
 			}
@@ -80,7 +80,7 @@ func (k *testCluster) checkAcked(i int, acked map[string]string) {
 // writeUntilKilled writes from several clients, kills all nodes or only the leader after d, and returns the
 // acknowledged writes.
 func (k *testCluster) writeUntilKilled(round int, d time.Duration, leader bool) map[string]string {
-	lead := k.leaderProcess()
+	lead := k.waitForLeaderProcess()
 	acked := map[string]string{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -121,7 +121,7 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 			// The WAL deletes only whole segments, so the entries must fill several segments.
 			k := startCluster(t, 3, func(c *Config) { c.Log, c.TrailingLogs, c.SegmentBytes = log, 10, 1<<20 }, nil)
 			padding := strings.Repeat("x", 40_000)
-			lead := k.leader()
+			lead := k.waitForLeader()
 			behind := (lead + 1) % 3
 			k.stop(behind)
 			c := k.dial(lead)
@@ -131,27 +131,27 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 			}
 			c.mustReply("(integer) 1", "ONCE", "s", "1", "APPEND", "once", "x")
 			var ok struct{ OK bool }
-			if code := k.admin(lead, "POST", "/snapshot", "", &ok); code != 200 || !ok.OK {
+			if code := k.callAdmin(lead, "POST", "/snapshot", "", &ok); code != 200 || !ok.OK {
 				t.Fatalf("POST /snapshot = %d %+v", code, ok)
 			}
 			c.mustReply("OK", "SET", "after", "snapshot")
 
 			k.start(behind, nil)
 			eventually(t, "equal state", func() bool {
-				a, b := k.nodes[lead].s.groups[0].fsm.view(), k.nodes[behind].s.groups[0].fsm.view()
+				a, b := k.nodes[lead].srv.groups[0].fsm.newView(), k.nodes[behind].srv.groups[0].fsm.newView()
 				defer a.release()
 				defer b.release()
-				return a.applied == b.applied && a.hash() == b.hash()
+				return a.appliedIndex == b.appliedIndex && a.hash() == b.hash()
 			})
-			if st := k.nodes[behind].s.status(); st.Snapshot == 0 {
+			if st := k.nodes[behind].srv.status(); st.Snapshot == 0 {
 				t.Errorf("follower caught up without a snapshot, want one installed")
 			}
 			// The sessions restored from the snapshot still deduplicate writes.
-			if code := k.admin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.conf[behind].ID),
+			if code := k.callAdmin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.configs[behind].ID),
 				&ok); code != 200 {
 				t.Fatalf("POST /transfer = %d", code)
 			}
-			eventually(t, "transfer", func() bool { return k.nodes[behind].s.status().Readable })
+			eventually(t, "transfer", func() bool { return k.nodes[behind].srv.status().Readable })
 			c = k.dial(behind)
 			c.mustReply("(integer) 1", "ONCE", "s", "1", "APPEND", "once", "x")
 			c.mustReply(`"x"`, "GET", "once")
@@ -165,22 +165,22 @@ func TestRestartKeepsKeysAndSessions(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run("log "+log, func(t *testing.T) {
 			k := startCluster(t, 3, func(c *Config) { c.Log, c.Heartbeat = log, Duration(200*time.Millisecond) }, nil)
-			c := k.dial(k.leader())
+			c := k.dial(k.waitForLeader())
 			c.mustReply("OK", "SET", "a", "1")
 			c.mustReply("(integer) 0", "SESSION", "s")
 			c.mustReply("(integer) 2", "ONCE", "s", "7", "APPEND", "a", "2")
 			for i := range k.nodes {
 				k.stop(i)
 			}
-			for i := range k.conf {
+			for i := range k.configs {
 				k.start(i, nil)
 			}
 			for words, want := range map[string]string{"ONCE s 7 APPEND a 2": "(integer) 2", "GET a": `"12"`} {
 				got := ""
 				// With such a short heartbeat timeout, the leader may change on a busy host.
 				eventually(t, "leader that answers", func() bool {
-					got = k.dial(k.leader()).do(strings.Fields(words)...)
-					return !isError(got, "UNKNOWN", "UNAVAIL", "MOVED")
+					got = k.dial(k.waitForLeader()).do(strings.Fields(words)...)
+					return !isErrorReply(got, "UNKNOWN", "UNAVAIL", "MOVED")
 				})
 				if got != want {
 					t.Errorf("%s = %s, want %s", words, got, want)
@@ -193,7 +193,7 @@ func TestRestartKeepsKeysAndSessions(t *testing.T) {
 func TestRunRejectsChangedPeerList(t *testing.T) {
 	k := startCluster(t, 1, nil, nil)
 	k.stop(0)
-	c := k.conf[0]
+	c := k.configs[0]
 	c.Peers = append(c.Peers, Peer{ID: "n9", Raft: "127.9.9.9:7000", Client: "127.9.9.9:6379"})
 	if err := Run(t.Context(), c, t.Output()); err == nil {
 		t.Error("a node started with other peers than its cluster has")

@@ -22,16 +22,16 @@ type parsedCommand struct {
 
 // A commandSpec describes one command of the protocol.
 type commandSpec struct {
-	name    string
-	arity   int // number of arguments including the name, as in Redis; -n means at least n
-	kind    opKind
-	barrier bool // the command runs alone, after all earlier commands have been answered
-	parse   func(t commandTable, args [][]byte) (op, string)
+	name      string
+	arity     int // number of arguments including the name, as in Redis; -n means at least n
+	kind      opKind
+	runsAlone bool // the command runs alone, after all earlier commands have been answered
+	parse     func(t commandTable, args [][]byte) (op, string)
 	// local handles a command that this node answers by itself, without Raft. It is nil for other commands.
 	local func(f *frontEnd, w *resp.Writer, cl *client, args [][]byte)
 	// writeReply, if not nil, writes a successful result instead of the default reply format.
-	writeReply func(w *resp.Writer, r *result)
-	txnControl bool // the command begins or ends a transaction
+	writeReply   func(w *resp.Writer, r *result)
+	isTxnControl bool // the command begins or ends a transaction
 
 	group, usage, summary string // documentation for COMMAND DOCS and README.md
 }
@@ -59,7 +59,7 @@ func (t commandTable) resolve(args [][]byte) parsedCommand {
 		if isHTTP(args) {
 			return parsedCommand{spec: httpRequestSpec, args: args}
 		}
-		return parsedCommand{errReply: unknownCommand(args)}
+		return parsedCommand{errReply: unknownCommandReply(args)}
 	}
 	if n := len(args); (sp.arity >= 0 && n != sp.arity) || n < -sp.arity {
 		if isHTTP(args) {
@@ -67,7 +67,7 @@ func (t commandTable) resolve(args [][]byte) parsedCommand {
 		}
 		return parsedCommand{errReply: "ERR wrong number of arguments for '" + sp.name + "' command"}
 	}
-	if sp.local != nil || sp.txnControl {
+	if sp.local != nil || sp.isTxnControl {
 		return parsedCommand{spec: sp, args: args}
 	}
 	o := op{kind: sp.kind, args: args[1:]}
@@ -118,9 +118,9 @@ func sizeLimitError(o *op) string {
 	return ""
 }
 
-// unknownCommand returns the error text that Redis uses (server.c commandCheckExistence), by which libraries detect
+// unknownCommandReply returns the error text that Redis uses (server.c commandCheckExistence), by which libraries detect
 // that a server lacks a command. It appends kvserver's hint, if there is one.
-func unknownCommand(args [][]byte) string {
+func unknownCommandReply(args [][]byte) string {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "ERR unknown command '%.128s', with args beginning with: ", args[0])
 	for _, a := range args[1:] {

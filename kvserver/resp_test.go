@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestRedisCommandReplies runs commands in order on one connection of one node.
-func TestRedisCommandReplies(t *testing.T) {
+// TestRedisCommandsReturnExpectedReplies runs commands in order on one connection of one node.
+func TestRedisCommandsReturnExpectedReplies(t *testing.T) {
 	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	c := k.dial(0)
@@ -107,7 +107,7 @@ func TestRedisCommandReplies(t *testing.T) {
 	}
 }
 
-func TestPipelineIsAnsweredInOrder(t *testing.T) {
+func TestPipelinedCommandsAreAnsweredInOrder(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	c := k.dial(0)
 	got := c.pipeline(
@@ -125,7 +125,7 @@ func TestPipelineIsAnsweredInOrder(t *testing.T) {
 	}
 }
 
-func TestInfoHasSections(t *testing.T) {
+func TestInfoCommandReturnsAllOrRequestedSections(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	c := k.dial(0)
 	for _, want := range []string{"redis_version:", "role:master", "raft_role:leader", "leader:n1", "term:", "commit_index:", "log_store:memory", "reads:readindex"} {
@@ -138,9 +138,9 @@ func TestInfoHasSections(t *testing.T) {
 	}
 }
 
-// TestRefusedTransactionDoesNothing checks that no command of a transaction is executed, that the client gets the
+// TestMultiExecIsRefusedAndExecutesNoCommand checks that no command of a transaction is executed, that the client gets the
 // reason, and that its connection still works.
-func TestRefusedTransactionDoesNothing(t *testing.T) {
+func TestMultiExecIsRefusedAndExecutesNoCommand(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	c := k.dial(0)
 	const why = "there are no transactions: MSET is atomic, CAS is a swap, a pipeline needs no MULTI"
@@ -161,7 +161,7 @@ func TestRefusedTransactionDoesNothing(t *testing.T) {
 	c.mustReply(`[(nil) "2"]`, "MGET", "a", "b")
 }
 
-func TestQuitAnswersAndCloses(t *testing.T) {
+func TestQuitCommandRepliesOKAndClosesConnection(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	c := k.dial(0)
 	if got := c.do("QUIT"); got != "OK" {

@@ -38,7 +38,7 @@ func (s *parsedCommand) route(shards int) {
 	case s.errReply != "" || s.op.kind == 0:
 		return
 	case s.op.kind == opDBSize:
-		s.spec = &commandSpec{local: countKeys}
+		s.spec = &commandSpec{local: shardedDBSizeCommand}
 		s.op = op{}
 		return
 	}
@@ -54,9 +54,9 @@ func (s *parsedCommand) route(shards int) {
 	s.shard = max(at, 0)
 }
 
-// countKeys answers DBSIZE if there are several shards. Like a Redis Cluster node, it counts the keys of the shards
+// shardedDBSizeCommand answers DBSIZE if there are several shards. Like a Redis Cluster node, it counts the keys of the shards
 // that this node leads, in its local state.
-func countKeys(f *frontEnd, w *resp.Writer, _ *client, _ [][]byte) {
+func shardedDBSizeCommand(f *frontEnd, w *resp.Writer, _ *client, _ [][]byte) {
 	n := 0
 	for _, g := range f.groups {
 		if _, leads := g.reads.leaderTerm(); leads {

@@ -10,19 +10,19 @@ import (
 
 // This file handles the settings that an operator can change on a running node. Changes last until the process exits.
 
-// settings handles GET /settings: it returns the configuration with the current codec.
-func (s *server) settings(context.Context, json.RawMessage) (any, error) {
-	c := s.c
+// handleSettings handles GET /settings: it returns the configuration with the current codec.
+func (s *server) handleSettings(context.Context, json.RawMessage) (any, error) {
+	c := s.cfg
 	own := s.codec.configured.Load()
 	c.Codec = own.codec.name
-	c.CodecBloat = own.bloat
-	c.CodecFields = own.fields
+	c.CodecBloat = own.paddingBytes
+	c.CodecFields = own.numUnusedFields
 	return c, nil
 }
 
-// setCodec handles POST /codec: the node uses the given codec from the next entry on. An active codec fault still takes
+// handleSetCodec handles POST /codec: the node uses the given codec from the next entry on. An active codec fault still takes
 // precedence.
-func (s *server) setCodec(_ context.Context, in json.RawMessage) (any, error) {
+func (s *server) handleSetCodec(_ context.Context, in json.RawMessage) (any, error) {
 	var r struct {
 		Codec string `json:"codec"`
 	}
@@ -43,7 +43,7 @@ func (s *codecState) setConfigured(codec string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := s.configured.Load()
-	c, err := newEntryEncoder(codec, own.bloat, own.fields)
+	c, err := newEntryEncoder(codec, own.paddingBytes, own.numUnusedFields)
 	if err != nil {
 		return fmt.Errorf("%w: %v", errBadRequest, err)
 	}
@@ -58,14 +58,14 @@ type Collector struct {
 	MemoryBytes int64 `json:"memory_bytes"` // GOMEMLIMIT
 }
 
-// getGCSettings handles GET /collector: it returns the GC settings as the runtime reports them.
-func getGCSettings(context.Context, json.RawMessage) (any, error) {
+// handleGetGCSettings handles GET /collector: it returns the GC settings as the runtime reports them.
+func handleGetGCSettings(context.Context, json.RawMessage) (any, error) {
 	all := []metrics.Sample{{Name: "/gc/gogc:percent"}, {Name: "/gc/gomemlimit:bytes"}}
 	metrics.Read(all)
 	return Collector{int64(all[0].Value.Uint64()), int64(all[1].Value.Uint64())}, nil
 }
 
-func (s *server) setGCSettings(_ context.Context, in json.RawMessage) (any, error) {
+func (s *server) handleSetGCSettings(_ context.Context, in json.RawMessage) (any, error) {
 	var r Collector
 	if err := json.Unmarshal(in, &r); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
@@ -73,7 +73,7 @@ func (s *server) setGCSettings(_ context.Context, in json.RawMessage) (any, erro
 	if r.GOGC < 0 || r.GOGC > 10_000 || r.MemoryBytes < 0 || (r.GOGC == 0 && r.MemoryBytes == 0) {
 		return nil, fmt.Errorf("%w: gogc must be in 1..10000, or memory_bytes more than 0", errBadRequest)
 	}
-	s.storm.setGCSettings(r)
+	s.gcStorm.setGCSettings(r)
 	return okReply, nil
 }
 

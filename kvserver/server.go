@@ -73,36 +73,36 @@ func Run(ctx context.Context, c Config, logTo io.Writer) error {
 
 // A server is one node: a client front end and its Raft groups.
 type server struct {
-	c       Config
-	log     hclog.Logger
-	started time.Time
+	cfg       Config
+	log       hclog.Logger
+	startedAt time.Time
 
-	clients []net.Listener
-	admin   net.Listener
-	tracer  *stages.Recorder
-	groups  []*group
-	front   *frontEnd
-	storm   gcStorm
-	clock   wallClock
-	locks   lockMeter
-	codec   *codecState
+	clientListeners []net.Listener
+	adminListener   net.Listener
+	tracer          *stages.Recorder
+	groups          []*group
+	front           *frontEnd
+	gcStorm         gcStorm
+	clock           wallClock
+	lockTimings     lockTimings
+	codec           *codecState
 
 	lockFaults      lockFaults
 	lockWatchdog    lockWatchdog
-	downstreamMeter downstreamMeter
+	downstreamStats downstreamStats
 
-	peers    surveyor
-	health   healthReporter
-	defender defender
+	healthPoller   healthPoller
+	healthReporter healthReporter
+	leaderMonitor  leaderHealthMonitor
 }
 
 // testHooks lets tests wrap a node's network and disk.
 type testHooks struct {
-	wrapTransport func(peerLink) peerLink           // wraps the transport; may be nil
+	wrapTransport func(peerTransport) peerTransport // wraps the transport; may be nil
 	wrapStore     func(raft.LogStore) raft.LogStore // wraps the log store; may be nil
 }
 
-func (s testHooks) applyToTransport(l peerLink) peerLink {
+func (s testHooks) applyToTransport(l peerTransport) peerTransport {
 	if s.wrapTransport == nil {
 		return l
 	}
@@ -111,14 +111,14 @@ func (s testHooks) applyToTransport(l peerLink) peerLink {
 
 // openServer creates a server: it opens its listeners and storage and starts Raft. The caller then calls run.
 func openServer(c Config, logTo io.Writer, hooks testHooks) (_ *server, err error) {
-	s := &server{c: c, started: time.Now()}
+	s := &server{cfg: c, startedAt: time.Now()}
 	if s.codec, err = newCodecState(c); err != nil {
 		return nil, err
 	}
-	s.lockWatchdog.limit = time.Duration(c.LockDump)
-	s.lockWatchdog.dir = c.Dumps
+	s.lockWatchdog.maxWait = time.Duration(c.LockDump)
+	s.lockWatchdog.dumpDir = c.Dumps
 	if c.MutexProfile > 0 || c.BlockProfile > 0 {
-		ProfileRequest{c.MutexProfile, int64(c.BlockProfile)}.set()
+		ProfileRequest{c.MutexProfile, int64(c.BlockProfile)}.applyRates()
 	}
 	s.log = hclog.New(&hclog.LoggerOptions{Name: c.ID, Level: hclog.LevelFromString(c.LogLevel), Output: logTo})
 	defer func() {
@@ -136,18 +136,18 @@ func openServer(c Config, logTo io.Writer, hooks testHooks) (_ *server, err erro
 		}
 	}
 	// Listen first, so that peers waiting to start the first election find the port open while storage is being opened.
-	l, err := transport.Listen(c.transport(), s.log.Named("net"), s.tracer)
+	l, err := transport.Listen(c.transportConfig(), s.log.Named("net"), s.tracer)
 	if err != nil {
 		return nil, err
 	}
 	for i := range c.Shards {
 		g := newGroup(s, i)
-		g.trans = &meteredTransport{peerLink: hooks.applyToTransport(l.Groups[i])}
+		g.trans = &meteredTransport{peerTransport: hooks.applyToTransport(l.Groups[i])}
 		s.groups = append(s.groups, g)
 	}
-	s.peers.link = s.groups[0].trans
-	s.peers.unanswered = map[string]int{}
-	s.health.s, s.defender.s, s.defender.stalls.sampleRequests = s, s, make(chan struct{}, 1)
+	s.healthPoller.link = s.groups[0].trans
+	s.healthPoller.unansweredByAddr = map[string]int{}
+	s.healthReporter.srv, s.leaderMonitor.srv, s.leaderMonitor.stalls.sampleRequests = s, s, make(chan struct{}, 1)
 	if err := s.listen(); err != nil {
 		return nil, err
 	}
@@ -159,69 +159,69 @@ func openServer(c Config, logTo io.Writer, hooks testHooks) (_ *server, err erro
 			return nil, err
 		}
 	}
-	l.ServeHealth(s.health.report)
+	l.ServeHealth(s.healthReporter.report)
 	s.front = &frontEnd{
-		c: c, table: newCommandTable(), groups: s.groups, info: s.infoText, clock: &s.clock, tracer: s.tracer,
+		cfg: c, table: newCommandTable(), groups: s.groups, infoText: s.infoText, clock: &s.clock, tracer: s.tracer,
 		conns: map[*client]struct{}{},
-		cache: newReadCache(c, !s.groups[0].firstStart),
+		cache: newReadCache(c, !s.groups[0].isFirstStart),
 	}
 	return s, nil
 }
 
 func (s *server) listen() error {
-	for _, addr := range s.c.clientAddrs() {
+	for _, addr := range s.cfg.clientAddrs() {
 		ln, err := net.Listen("tcp", addr)
 		if err != nil {
 			return fmt.Errorf("listen for clients: %w", err)
 		}
-		s.clients = append(s.clients, ln)
+		s.clientListeners = append(s.clientListeners, ln)
 	}
-	if s.c.Admin == "" {
+	if s.cfg.Admin == "" {
 		return nil
 	}
 	// Remove the socket file that a killed process may have left behind.
-	if err := os.Remove(s.c.Admin); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(s.cfg.Admin); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove old admin socket: %w", err)
 	}
-	if err := os.MkdirAll(filepath.Dir(s.c.Admin), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(s.cfg.Admin), 0o755); err != nil {
 		return fmt.Errorf("create directory of admin socket: %w", err)
 	}
-	ln, err := net.Listen("unix", s.c.Admin)
+	ln, err := net.Listen("unix", s.cfg.Admin)
 	if err != nil {
 		return fmt.Errorf("listen for admin: %w", err)
 	}
-	s.admin = ln
+	s.adminListener = ln
 	return nil
 }
 
 // run serves until ctx ends, then closes everything in order.
 func (s *server) run(ctx context.Context) error {
-	s.log.Info("serving", "clients", s.c.Client, "raft", s.c.Raft, "log", s.c.Log, "reads", s.c.Reads, "lock", s.c.Lock,
-		"codec", s.c.Codec, "shards", s.c.Shards,
-		"after", time.Since(s.started).Round(time.Microsecond))
+	s.log.Info("serving", "clients", s.cfg.Client, "raft", s.cfg.Raft, "log", s.cfg.Log, "reads", s.cfg.Reads, "lock", s.cfg.Lock,
+		"codec", s.cfg.Codec, "shards", s.cfg.Shards,
+		"after", time.Since(s.startedAt).Round(time.Microsecond))
 	g, ctx := errgroup.WithContext(ctx)
 	// The front end keeps running for a short time after ctx ends, so that pending commands still get replies.
 	service, endService := context.WithCancel(context.WithoutCancel(ctx))
 	defer endService()
-	for _, ln := range s.clients {
+	for _, ln := range s.clientListeners {
 		g.Go(func() error { return s.front.serve(service, ln) })
 	}
-	if s.c.Dumps != "" {
-		g.Go(func() error { return s.lockWatchdog.run(ctx, s.c.ID, s.log) })
+	if s.cfg.Dumps != "" {
+		g.Go(func() error { return s.lockWatchdog.run(ctx, s.cfg.ID, s.log) })
 	}
-	if s.admin != nil {
+	if s.adminListener != nil {
 		g.Go(func() error { return s.serveAdmin(ctx) })
 	}
 	for _, one := range s.groups {
 		one.run(ctx, g)
 	}
-	if s.c.HandOver {
-		g.Go(func() error { return s.defender.stalls.run(ctx) })
+	if s.cfg.HandOver {
+		g.Go(func() error { return s.leaderMonitor.stalls.run(ctx) })
 	}
-	if s.c.HandOver || s.c.StepDownAfter > 0 {
-		g.Go(func() error { return s.defender.run(ctx) })
+	if s.cfg.HandOver || s.cfg.StepDownAfter > 0 {
+		g.Go(func() error { return s.leaderMonitor.run(ctx) })
 	}
-	g.Go(func() error { return s.expireLoop(ctx) })
+	g.Go(func() error { return s.timeoutLoop(ctx) })
 	g.Go(func() error { return s.startFirstElections(ctx) })
 	g.Go(func() error {
 		<-ctx.Done()
@@ -257,15 +257,15 @@ func (s *server) stop() error {
 	}
 	s.awaitProposers(grace)
 	for _, g := range s.groups {
-		g.writes.abandon()
-		if t := g.writes.writeThrough; t != nil {
-			t.abandon()
+		g.writes.failInflight()
+		if t := g.writes.cacheWriter; t != nil {
+			t.abort()
 		}
 	}
 	// All commands have their results; wait until the replies are written to the sockets.
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(grace); s.front.pending.Load() > 0 && time.Now().Before(end); {
+	for end := time.Now().Add(grace); s.front.pendingBatches.Load() > 0 && time.Now().Before(end); {
 		<-tick.C
 	}
 	return errors.Join(errs...)
@@ -288,11 +288,11 @@ func (s *server) awaitProposers(d time.Duration) {
 func (s *server) close() error {
 	var errs []error
 	s.lockFaults.close()
-	for _, ln := range s.clients {
+	for _, ln := range s.clientListeners {
 		ln.Close() // after a normal shutdown the listener is already closed
 	}
-	if s.admin != nil {
-		s.admin.Close()
+	if s.adminListener != nil {
+		s.adminListener.Close()
 	}
 	for _, g := range s.groups {
 		errs = append(errs, g.close()...)
@@ -301,26 +301,26 @@ func (s *server) close() error {
 	return errors.Join(errs...)
 }
 
-// expireLoop periodically answers the commands that have waited too long, until ctx ends.
-func (s *server) expireLoop(ctx context.Context) error {
-	interval := s.c.Timeout / 50
-	if s.c.MaxQueueWait > 0 {
-		interval = min(interval, s.c.MaxQueueWait/2)
+// timeoutLoop periodically answers the commands that have waited too long, until ctx ends.
+func (s *server) timeoutLoop(ctx context.Context) error {
+	interval := s.cfg.Timeout / 50
+	if s.cfg.MaxQueueWait > 0 {
+		interval = min(interval, s.cfg.MaxQueueWait/2)
 	}
 	tick := time.NewTicker(max(time.Duration(interval), time.Millisecond))
 	defer tick.Stop()
-	var shed shedLog
+	var shed shedLogger
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case now := <-tick.C:
 			for _, g := range s.groups {
-				g.writes.expire(now)
-				if t := g.writes.writeThrough; t != nil {
-					t.expire(now)
+				g.writes.failTimedOut(now)
+				if t := g.writes.cacheWriter; t != nil {
+					t.failTimedOut(now)
 				}
-				g.reads.expire(now)
+				g.reads.failTimedOut(now)
 			}
 			shed.report(s, now)
 		}

@@ -22,26 +22,26 @@ const (
 
 // A session holds the sequence number and the result of a client's latest deduplicated write.
 type session struct {
-	id   string
-	seq  uint64
-	last result
+	id         string
+	seq        uint64
+	lastResult result
 }
 
 // sessions holds a shard's sessions, least recently used first. Create it with newSessions.
 type sessions struct {
-	byID  map[string]*list.Element // each element's Value is a *session
-	order *list.List
-	bytes int // total size of the sessions' last results
+	byID     map[string]*list.Element // each element's Value is a *session
+	lruOrder *list.List
+	bytes    int // total size of the sessions' last results
 }
 
 func newSessions() sessions {
-	return sessions{byID: map[string]*list.Element{}, order: list.New()}
+	return sessions{byID: map[string]*list.Element{}, lruOrder: list.New()}
 }
 
 // open registers id and returns the sequence number of its last write, or 0 for a new session.
 func (s *sessions) open(id string) uint64 {
 	if e := s.byID[id]; e != nil {
-		s.order.MoveToBack(e)
+		s.lruOrder.MoveToBack(e)
 		return e.Value.(*session).seq
 	}
 	s.put(session{id: id})
@@ -49,23 +49,23 @@ func (s *sessions) open(id string) uint64 {
 }
 
 func (s *sessions) put(v session) {
-	s.byID[v.id] = s.order.PushBack(&v)
-	s.bytes += v.last.size()
+	s.byID[v.id] = s.lruOrder.PushBack(&v)
+	s.bytes += v.lastResult.size()
 	s.evict()
 }
 
 // evict removes the least recently used sessions until the rest are within the limits. It never removes the newest one.
 func (s *sessions) evict() {
 	for len(s.byID) > maxSessions || (s.bytes > maxSessionBytes && len(s.byID) > 1) {
-		oldest := s.order.Remove(s.order.Front()).(*session)
+		oldest := s.lruOrder.Remove(s.lruOrder.Front()).(*session)
 		delete(s.byID, oldest.id)
-		s.bytes -= oldest.last.size()
+		s.bytes -= oldest.lastResult.size()
 	}
 }
 
 // size returns the total length in bytes of the strings in a result.
 func (r *result) size() int {
-	n := len(r.s)
+	n := len(r.text)
 	for i := range r.list {
 		n += r.list[i].size()
 	}
@@ -74,29 +74,29 @@ func (r *result) size() int {
 
 // executeOnce calls do and stores its result, unless the session has already executed a write with this or a later
 // sequence number.
-func (s *sessions) once(id []byte, seq uint64, do func() result) result {
+func (s *sessions) executeOnce(id []byte, seq uint64, do func() result) result {
 	e := s.byID[string(id)]
 	if e == nil {
 		return errorResult("NOSESSION session is not known here, or was forgotten")
 	}
-	s.order.MoveToBack(e)
+	s.lruOrder.MoveToBack(e)
 	v := e.Value.(*session)
 	switch {
 	case seq < v.seq:
 		return errorResult("OLDSEQ a later write of this session has been done")
 	case seq > v.seq:
-		before := v.last.size()
-		v.seq, v.last = seq, do()
-		s.bytes += v.last.size() - before
+		before := v.lastResult.size()
+		v.seq, v.lastResult = seq, do()
+		s.bytes += v.lastResult.size() - before
 		s.evict()
 	}
-	return v.last
+	return v.lastResult
 }
 
 // copy returns the sessions by value, oldest first.
 func (s *sessions) copy() []session {
-	all := make([]session, 0, s.order.Len())
-	for e := s.order.Front(); e != nil; e = e.Next() {
+	all := make([]session, 0, s.lruOrder.Len())
+	for e := s.lruOrder.Front(); e != nil; e = e.Next() {
 		all = append(all, *e.Value.(*session))
 	}
 	return all

@@ -26,15 +26,15 @@ func (c *testClient) mustRedirect(key, addr string) {
 	c.tb.Helper()
 	eventually(c.tb, "a redirect to "+addr, func() bool {
 		got := c.do("GET", key)
-		if !isError(got, "UNAVAIL", "MOVED") {
+		if !isErrorReply(got, "UNAVAIL", "MOVED") {
 			c.tb.Fatalf("GET %s = %s, want a redirect to %s", key, got, addr)
 		}
 		return got == movedReply(key, addr)
 	})
 }
 
-// startSharded starts a cluster with several shards, each led by its preferred first leader.
-func startSharded(t *testing.T, nodes, shards int, tune func(*Config)) *testCluster {
+// startShardedCluster starts a cluster with several shards, each led by its preferred first leader.
+func startShardedCluster(t *testing.T, nodes, shards int, tune func(*Config)) *testCluster {
 	t.Helper()
 	k := startCluster(t, nodes, func(c *Config) {
 		// With one shard only one node may start the first election, or the nodes would depose each other.
@@ -44,10 +44,10 @@ func startSharded(t *testing.T, nodes, shards int, tune func(*Config)) *testClus
 		}
 	}, nil)
 	for shard := range shards {
-		lead := k.leaderOf(shard)
+		lead := k.waitForLeaderOf(shard)
 		eventually(t, "nodes that know the leader", func() bool {
 			for _, n := range k.nodes {
-				if p, _ := n.s.groups[shard].leader(); p.ID != k.conf[lead].ID {
+				if p, _ := n.srv.groups[shard].leader(); p.ID != k.configs[lead].ID {
 					return false
 				}
 			}
@@ -58,11 +58,11 @@ func startSharded(t *testing.T, nodes, shards int, tune func(*Config)) *testClus
 }
 
 // waitForLeaderOf waits until a node is the leader of a shard and can serve its reads, and returns that node's index.
-func (k *testCluster) leaderOf(shard int) (node int) {
+func (k *testCluster) waitForLeaderOf(shard int) (node int) {
 	k.tb.Helper()
 	eventually(k.tb, fmt.Sprint("leader of shard ", shard), func() bool {
 		for i, n := range k.nodes {
-			if n != nil && n.s.groups[shard].status().Readable {
+			if n != nil && n.srv.groups[shard].status().Readable {
 				node = i
 				return true
 			}
@@ -84,17 +84,17 @@ func keyInShard(shard, shards, i int) string {
 	}
 }
 
-func TestShardedCluster(t *testing.T) {
+func TestShardedClusterRoutesKeysToTheirShardLeaders(t *testing.T) {
 	t.Parallel()
 	const shards = 4
 	// use long timeouts, so that a stall of the host does not change the leaders
-	k := startSharded(t, 3, shards, func(c *Config) {
+	k := startShardedCluster(t, 3, shards, func(c *Config) {
 		c.Heartbeat, c.Election, c.Lease = Duration(4*time.Second), Duration(4*time.Second), Duration(4*time.Second)
 	})
 	var at [shards]int
 	t.Run("leaders are spread over the nodes", func(t *testing.T) {
 		for shard := range shards {
-			if at[shard] = k.leaderOf(shard); at[shard] != shard%3 {
+			if at[shard] = k.waitForLeaderOf(shard); at[shard] != shard%3 {
 				t.Errorf("shard %d is led by node %d, want %d", shard, at[shard], shard%3)
 			}
 		}
@@ -107,8 +107,8 @@ func TestShardedCluster(t *testing.T) {
 			for node, c := range clients {
 				want := "OK"
 				if node != lead {
-					c.mustRedirect(key, k.conf[lead].Client)
-					want = movedReply(key, k.conf[lead].Client)
+					c.mustRedirect(key, k.configs[lead].Client)
+					want = movedReply(key, k.configs[lead].Client)
 				}
 				c.mustReply(want, "SET", key, "v"+key)
 			}
@@ -121,7 +121,7 @@ func TestShardedCluster(t *testing.T) {
 			[]string{"GET", foreign},
 			[]string{"PING"}, []string{"GET", second}, []string{"SET", mine, "3"}, []string{"GET", second},
 			[]string{"GET", mine})
-		want := []string{"OK", "OK", `"1"`, movedReply(foreign, k.conf[1].Client), "PONG", `"2"`, "OK", `"2"`, `"3"`}
+		want := []string{"OK", "OK", `"1"`, movedReply(foreign, k.configs[1].Client), "PONG", `"2"`, "OK", `"2"`, `"3"`}
 		if fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("pipeline = %v, want %v", got, want)
 		}
@@ -192,14 +192,14 @@ func TestShardedCluster(t *testing.T) {
 		eventually(t, "equal state", func() bool {
 			var all [3]StateHash
 			for i := range all {
-				k.admin(i, "GET", "/statehash", "", &all[i])
+				k.callAdmin(i, "GET", "/statehash", "", &all[i])
 			}
 			return len(all[0].Shards) == shards && fmt.Sprint(all[0]) == fmt.Sprint(all[1]) &&
 				fmt.Sprint(all[1]) == fmt.Sprint(all[2])
 		})
 	})
 	t.Run("one connection to a peer carries the messages of all shards", func(t *testing.T) {
-		l := k.nodes[0].s.groups[0].trans.peerLink.(*transport.Group)
+		l := k.nodes[0].srv.groups[0].trans.peerTransport.(*transport.Group)
 		// Each of the two peers has two connections in each direction. The node may also have two to itself, of which
 		// startElection needs one.
 		if n := l.Conns(); n > 2*2*2+2 {
@@ -216,21 +216,21 @@ func TestOnlyShardsOfStoppedNodeChangeLeader(t *testing.T) {
 	}
 	t.Parallel()
 	const shards = 4
-	k := startSharded(t, 3, shards, func(c *Config) {
+	k := startShardedCluster(t, 3, shards, func(c *Config) {
 		c.Heartbeat, c.SnapshotThreshold, c.SnapshotInterval, c.TrailingLogs = Duration(2*time.Second), 50, Duration(50*time.Millisecond), 10
 	})
 	for shard := range shards {
-		c := k.dial(k.leaderOf(shard))
+		c := k.dial(k.waitForLeaderOf(shard))
 		for i := range 20 {
 			c.mustReply("OK", "SET", keyInShard(shard, shards, i), "before")
 		}
 	}
-	terms := map[int]uint64{1: k.nodes[1].s.groups[1].raft.CurrentTerm(), 2: k.nodes[2].s.groups[2].raft.CurrentTerm()}
+	terms := map[int]uint64{1: k.nodes[1].srv.groups[1].raft.CurrentTerm(), 2: k.nodes[2].srv.groups[2].raft.CurrentTerm()}
 	k.stop(0)
 	write := func(value string) {
 		t.Helper()
 		for shard := range shards {
-			lead := k.leaderOf(shard)
+			lead := k.waitForLeaderOf(shard)
 			c := k.dial(lead)
 			for i := range 40 {
 				c.mustReply("OK", "SET", keyInShard(shard, shards, i), value)
@@ -243,13 +243,13 @@ func TestOnlyShardsOfStoppedNodeChangeLeader(t *testing.T) {
 	}
 	write("meanwhile")
 	for shard, term := range terms {
-		if lead := k.leaderOf(shard); lead != shard || k.nodes[lead].s.groups[shard].raft.CurrentTerm() != term {
+		if lead := k.waitForLeaderOf(shard); lead != shard || k.nodes[lead].srv.groups[shard].raft.CurrentTerm() != term {
 			t.Errorf("shard %d has another leader or term since a node that did not lead it stopped", shard)
 		}
 	}
 	eventually(t, "snapshot of each shard", func() bool {
 		for shard := range shards {
-			if k.nodes[1].s.groups[shard].status().Snapshot == 0 {
+			if k.nodes[1].srv.groups[shard].status().Snapshot == 0 {
 				return false
 			}
 		}
@@ -259,8 +259,8 @@ func TestOnlyShardsOfStoppedNodeChangeLeader(t *testing.T) {
 	k.start(0, nil)
 	eventually(t, "node that caught up", func() bool {
 		var a, b StateHash
-		k.admin(0, "GET", "/statehash", "", &a)
-		k.admin(1, "GET", "/statehash", "", &b)
+		k.callAdmin(0, "GET", "/statehash", "", &a)
+		k.callAdmin(1, "GET", "/statehash", "", &b)
 		return fmt.Sprint(a) == fmt.Sprint(b)
 	})
 	for i := range 3 {
@@ -270,28 +270,28 @@ func TestOnlyShardsOfStoppedNodeChangeLeader(t *testing.T) {
 		k.start(i, nil)
 	}
 	for shard := range shards {
-		c := k.dial(k.leaderOf(shard))
+		c := k.dial(k.waitForLeaderOf(shard))
 		for i := range 40 {
 			c.mustReply(`"meanwhile"`, "GET", keyInShard(shard, shards, i))
 		}
 	}
 }
 
-// TestShardsDoNotWaitForEachOther blocks the log of one shard on both of its followers. Writes to the other shard must
+// TestBlockedShardDoesNotDelayWritesToOtherShard blocks the log of one shard on both of its followers. Writes to the other shard must
 // still succeed.
-func TestShardsDoNotWaitForEachOther(t *testing.T) {
+func TestBlockedShardDoesNotDelayWritesToOtherShard(t *testing.T) {
 	k := startClusterWithStore(t, 3, func(c *Config) {
-		stableLeaderConfig(c)
+		configureStableLeader(c)
 		c.Shards = 2
 		c.Kick = true
 		c.Timeout = Duration(testTimeout) // the blocked write must not time out while the others run
 	}, nil, newBlockingStore)
-	if k.leaderOf(0) != 0 || k.leaderOf(1) != 1 {
+	if k.waitForLeaderOf(0) != 0 || k.waitForLeaderOf(1) != 1 {
 		t.Fatal("leaders are not where they should be")
 	}
 	var release []func()
 	for _, n := range []int{1, 2} {
-		h := k.nodes[n].s.groups[0].store.meter.LogStore.(*blockingStore)
+		h := k.nodes[n].srv.groups[0].store.meteredLog.LogStore.(*blockingStore)
 		h.mu.Lock()
 		gate := make(chan struct{})
 		h.gate = gate
@@ -325,7 +325,7 @@ func TestShardsDoNotWaitForEachOther(t *testing.T) {
 func TestShardCountCannotChangeAfterFirstStart(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ before, after int }{{1, 2}, {2, 1}, {3, 4}} {
-		conf := testConfigs(t, 1, func(c *Config) { c.Shards = tt.before })[0]
+		conf := newTestConfigs(t, 1, func(c *Config) { c.Shards = tt.before })[0]
 		run := func(shards int) error {
 			c := conf
 			c.Shards, c.SegmentBytes = shards, 0
@@ -359,23 +359,23 @@ func TestShardCountCannotChangeAfterFirstStart(t *testing.T) {
 	}
 }
 
-// TestLeaderlessShardsAreStillListed checks that CLUSTER reports shards that have no leader. Otherwise a client would
+// TestClusterCommandListsShardsThatHaveNoLeader checks that CLUSTER reports shards that have no leader. Otherwise a client would
 // not find them until its next topology refresh.
-func TestLeaderlessShardsAreStillListed(t *testing.T) {
+func TestClusterCommandListsShardsThatHaveNoLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for election timeouts")
 	}
 	t.Parallel()
 	for _, shards := range []int{1, 2} {
-		k := startSharded(t, 3, shards, func(c *Config) { c.Log = "memory" })
+		k := startShardedCluster(t, 3, shards, func(c *Config) { c.Log = "memory" })
 		k.stop(0)
 		k.stop(1)
 		c := k.dial(2)
-		eventually(t, "node that knows no leader", func() bool { return k.nodes[2].s.front.knowsNoLeader() })
-		all, me := c.do("CLUSTER", "SLOTS"), nodeID("n3")
+		eventually(t, "node that knows no leader", func() bool { return k.nodes[2].srv.front.knowsNoLeader() })
+		all, me := c.do("CLUSTER", "SLOTS"), redisNodeID("n3")
 		for i := range shards {
 			first, last := slots.Range(i, shards)
-			host, _, _ := strings.Cut(k.conf[2].Client, ":")
+			host, _, _ := strings.Cut(k.configs[2].Client, ":")
 			if want := fmt.Sprintf("[(integer) %d (integer) %d [%q (integer) 6379 %q] ", first, last, host,
 				me); !strings.Contains(all, want) {
 				t.Errorf("CLUSTER SLOTS of %d shards without a leader is %s, want %s in it", shards, all, want)
@@ -396,21 +396,23 @@ func (f *frontEnd) knowsNoLeader() bool {
 	return !slices.ContainsFunc(f.groups, func(g *group) bool { _, known := g.leader(); return known })
 }
 
-func TestClusterCommands(t *testing.T) {
-	k := startSharded(t, 3, 2, func(c *Config) { c.Log = "memory" })
-	host := func(i int) string { h, _, _ := strings.Cut(k.conf[i].Client, ":"); return h }
-	member := func(i int) string { return fmt.Sprintf("[%q (integer) 6379 %q]", host(i), nodeID(k.conf[i].ID)) }
+func TestRedisClusterCommandsDescribeSlotsAndNodes(t *testing.T) {
+	k := startShardedCluster(t, 3, 2, func(c *Config) { c.Log = "memory" })
+	host := func(i int) string { h, _, _ := strings.Cut(k.configs[i].Client, ":"); return h }
+	member := func(i int) string {
+		return fmt.Sprintf("[%q (integer) 6379 %q]", host(i), redisNodeID(k.configs[i].ID))
+	}
 	c := k.dial(2)
 	eventually(t, "node that knows all leaders",
 		func() bool { return strings.Contains(c.do("CLUSTER", "INFO"), "cluster_state:ok") })
 	c.mustReply(fmt.Sprintf("[[(integer) 0 (integer) 8191 %s %s %s] [(integer) 8192 (integer) 16383 %s %s %s]]",
 		member(0), member(1), member(2), member(1), member(0), member(2)), "CLUSTER", "SLOTS")
 	c.mustReply("(integer) 12182", "CLUSTER", "KEYSLOT", "foo")
-	c.mustReply(fmt.Sprintf("%q", nodeID("n3")), "CLUSTER", "MYID")
+	c.mustReply(fmt.Sprintf("%q", redisNodeID("n3")), "CLUSTER", "MYID")
 	c.mustReply("(error) ERR unknown subcommand or wrong number of arguments for 'cluster' command", "CLUSTER", "MEET")
 	var lines []string
-	for i, rest := range []string{"master - 0 0 1 connected 0-8191", "master - 0 0 2 connected 8192-16383", "myself,slave " + nodeID("n1") + " 0 0 3 connected"} {
-		lines = append(lines, fmt.Sprintf("%s %s:6379@7000 %s\n", nodeID(k.conf[i].ID), host(i), rest))
+	for i, rest := range []string{"master - 0 0 1 connected 0-8191", "master - 0 0 2 connected 8192-16383", "myself,slave " + redisNodeID("n1") + " 0 0 3 connected"} {
+		lines = append(lines, fmt.Sprintf("%s %s:6379@7000 %s\n", redisNodeID(k.configs[i].ID), host(i), rest))
 	}
 	c.mustReply(fmt.Sprintf("%q", strings.Join(lines, "")), "CLUSTER", "NODES")
 	commands := c.do("COMMAND")

@@ -15,11 +15,11 @@ type shedCounters struct {
 	abandoned, overdue atomic.Uint64
 }
 
-// replyOverdue is the reply to a command that has waited longer than Config.MaxQueueWait.
-const replyOverdue = "UNAVAIL overloaded: the command waited too long in the queue (max_queue_wait)"
+// replyQueueWaitExceeded is the reply to a command that has waited longer than Config.MaxQueueWait.
+const replyQueueWaitExceeded = "UNAVAIL overloaded: the command waited too long in the queue (max_queue_wait)"
 
 // markWritesAbandoned marks the writes of a closed connection, so that the proposer drops those that are still queued.
-func (cl *client) abandon() {
+func (cl *client) markWritesAbandoned() {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	for _, r := range cl.pending {
@@ -30,23 +30,23 @@ func (cl *client) abandon() {
 // shed refuses and removes the queued writes whose client has disconnected, or that have waited longer than
 // Config.MaxQueueWait. The caller holds mu.
 func (p *proposer) shed(now time.Time) {
-	limit := time.Duration(p.limits.MaxQueueWait)
-	if limit == 0 && !p.limits.DropAbandoned {
+	limit := time.Duration(p.cfg.MaxQueueWait)
+	if limit == 0 && !p.cfg.DropAbandoned {
 		return
 	}
 	p.queue = slices.DeleteFunc(p.queue, func(s pendingOp) bool {
 		var reply string
 		switch {
-		case s.c.abandoned.Load():
+		case s.call.abandoned.Load():
 			reply = "UNAVAIL the client closed its connection (drop_abandoned)"
-			p.dropped.abandoned.Add(1)
+			p.shedCounts.abandoned.Add(1)
 		case limit > 0 && now.Sub(s.queuedAt) > limit:
-			reply = replyOverdue
-			p.dropped.overdue.Add(1)
+			reply = replyQueueWaitExceeded
+			p.shedCounts.overdue.Add(1)
 		default:
 			return false
 		}
-		p.withdraw(s, reply)
+		p.refuseQueuedWrite(s, reply)
 		return true
 	})
 }
@@ -54,38 +54,38 @@ func (p *proposer) shed(now time.Time) {
 // shed refuses the reads that have waited longer than Config.MaxQueueWait and whose heartbeat has not been sent yet. A
 // read whose heartbeat is in flight waits for the network, not in a queue. The caller holds mu.
 func (f *readConfirmer) shed(now time.Time) {
-	limit := time.Duration(f.c.MaxQueueWait)
+	limit := time.Duration(f.cfg.MaxQueueWait)
 	if limit == 0 {
 		return
 	}
-	from, _ := slices.BinarySearch(f.seq, f.sentSeq+1)
+	from, _ := slices.BinarySearch(f.waitingSeqs, f.sentSeq+1)
 	to := from
 	for ; to < len(f.waiting) && now.Sub(f.waiting[to].queuedAt) > limit; to++ {
-		f.waiting[to].answer(errorResult(replyOverdue))
+		f.waiting[to].answer(errorResult(replyQueueWaitExceeded))
 	}
-	f.dropped.overdue.Add(uint64(to - from))
+	f.shedCounts.overdue.Add(uint64(to - from))
 	f.waiting = slices.Delete(f.waiting, from, to)
-	f.seq = slices.Delete(f.seq, from, to)
+	f.waitingSeqs = slices.Delete(f.waitingSeqs, from, to)
 }
 
 // shedLogInterval is the minimum interval between two log lines about shed commands.
 const shedLogInterval = time.Second
 
-// shedLog reports shed commands in the node's log.
-type shedLog struct {
-	at   time.Time
-	last Defences
+// shedLogger reports shed commands in the node's log.
+type shedLogger struct {
+	lastLoggedAt time.Time
+	lastCounts   Defences
 }
 
-func (l *shedLog) report(s *server, now time.Time) {
-	if now.Sub(l.at) < shedLogInterval {
+func (l *shedLogger) report(s *server, now time.Time) {
+	if now.Sub(l.lastLoggedAt) < shedLogInterval {
 		return
 	}
-	d := s.defences()
-	if abandoned, late := d.Abandoned-l.last.Abandoned, d.Overdue-l.last.Overdue; abandoned+late > 0 {
+	d := s.defenceCounts()
+	if abandoned, late := d.Abandoned-l.lastCounts.Abandoned, d.Overdue-l.lastCounts.Overdue; abandoned+late > 0 {
 		s.log.Warn("defence: shed commands", "abandoned", abandoned, "overdue", late)
-		l.at = now
-		l.last = d
+		l.lastLoggedAt = now
+		l.lastCounts = d
 	}
 }
 
@@ -98,12 +98,12 @@ type Defences struct {
 	StepDowns uint64 `json:"step_downs"` // shards given up because their log hung
 }
 
-func (s *server) defences() (d Defences) {
-	d.HandOvers = s.defender.handOvers.Load()
-	d.StepDowns = s.defender.stepDowns.Load()
+func (s *server) defenceCounts() (d Defences) {
+	d.HandOvers = s.leaderMonitor.handOvers.Load()
+	d.StepDowns = s.leaderMonitor.stepDowns.Load()
 	for _, g := range s.groups {
-		d.Abandoned += g.writes.dropped.abandoned.Load()
-		d.Overdue += g.writes.dropped.overdue.Load() + g.reads.dropped.overdue.Load()
+		d.Abandoned += g.writes.shedCounts.abandoned.Load()
+		d.Overdue += g.writes.shedCounts.overdue.Load() + g.reads.shedCounts.overdue.Load()
 	}
 	return d
 }

@@ -14,74 +14,74 @@ import (
 // A leader is compared with its followers at the same moment, never with a fixed limit, so a cluster whose nodes are
 // all slow keeps its leader. Each slow round adds one point to a score, and each normal round removes two.
 const (
-	slowFactor = 2.5                  // a slow leader is at least this many times slower than its followers
-	slowMargin = 5 * time.Millisecond // a slow leader is also slower by at least this much
+	slowLeaderFactor = 2.5                  // a slow leader is at least this many times slower than its followers
+	slowLeaderMargin = 5 * time.Millisecond // a slow leader is also slower by at least this much
 	// handOverScore is the score at which the leader counts as slow.
 
-	enoughEvidence = 8
+	handOverScore = 8
 	// From a disk score of probeScore on, the followers must also pass a disk probe. At a CPU score of probeScore, the
 	// CPU time of the leader and a follower is compared.
-	probeEvidence = 5
+	probeScore = 5
 
 	// a leader with such a stall and little CPU use may be starved of CPU
-	starvedStall           = 10 * time.Millisecond
+	minCPUStarvationStall  = 10 * time.Millisecond
 	linkProbeRetryInterval = time.Second // pause after a link probe that found no better node
 )
 
 // A healthObservation holds one round's measurements of the leader and its followers.
-type observation struct {
-	now     time.Time
-	elapsed time.Duration // time since the last round
-	stall   time.Duration // longest scheduling delay of the leader in this round
-	cpu     time.Duration // CPU time per second that the leader used
-	own     transport.Health
-	probe   transport.Probe
-	reports []healthReport
-	quorum  int // number of nodes that form a quorum
+type healthObservation struct {
+	now             time.Time
+	elapsed         time.Duration // time since the last round
+	longestStall    time.Duration // longest scheduling delay of the leader in this round
+	cpuPerSecond    time.Duration // CPU time per second that the leader used
+	leaderHealth    transport.Health
+	probe           transport.Probe
+	followerReports []healthReport
+	quorum          int // number of nodes that form a quorum
 }
 
 // A slowLeaderFinding is the conclusion that another node would be a much better leader.
 type slowLeaderFinding struct {
-	cause      string         // what is slow: "disk", "link" or "cpu"
-	own, peers time.Duration  // the leader's and the followers' latency, or CPU time per second if the cause is "cpu"
-	successors []healthReport // the followers that could take over, best first
+	cause                      string         // what is slow: "disk", "link" or "cpu"
+	leaderValue, followerValue time.Duration  // the leader's and the followers' latency, or CPU time per second if the cause is "cpu"
+	successors                 []healthReport // the followers that could take over, best first
 }
 
 // A slowLeaderDetector decides from successive observations whether the leader is much slower than its followers. It
 // keeps one score each for the disk, the network link and the CPU.
-type slowLeaderRule struct {
-	diskEvidence, linkEvidence, cpuEvidence int
-	appendMeters                            map[string]appendMeter // by node id; the key "" is the leader
-	probeLinkAt                             time.Time              // when the next link probe is due; zero while the leader's link is fast
+type slowLeaderDetector struct {
+	diskScore, linkScore, cpuScore int
+	appendLatencies                map[string]appendLatencyTracker // by node id; the key "" is the leader
+	nextLinkProbeAt                time.Time                       // when the next link probe is due; zero while the leader's link is fast
 }
 
 // An appendLatencyTracker derives a node's current log append latency from its cumulative counters.
-type appendMeter struct {
-	last transport.Health
-	mean time.Duration // mean append latency in the last round that completed an append
+type appendLatencyTracker struct {
+	lastHealth transport.Health
+	mean       time.Duration // mean append latency in the last round that completed an append
 }
 
-// latency returns a node's append latency, and whether the node has appended in this round.
-func (r *slowLeaderRule) latency(node string, h transport.Health) (d time.Duration, active bool) {
-	if r.appendMeters == nil {
-		r.appendMeters = map[string]appendMeter{}
+// updateAppendLatency returns a node's append latency, and whether the node has appended in this round.
+func (r *slowLeaderDetector) updateAppendLatency(node string, h transport.Health) (d time.Duration, active bool) {
+	if r.appendLatencies == nil {
+		r.appendLatencies = map[string]appendLatencyTracker{}
 	}
-	m := r.appendMeters[node]
-	active = h.Appends > m.last.Appends
+	m := r.appendLatencies[node]
+	active = h.Appends > m.lastHealth.Appends
 	if active {
-		m.mean = (h.AppendTime - m.last.AppendTime) / time.Duration(h.Appends-m.last.Appends)
+		m.mean = (h.AppendTime - m.lastHealth.AppendTime) / time.Duration(h.Appends-m.lastHealth.Appends)
 	}
-	m.last = h
-	r.appendMeters[node] = m
+	m.lastHealth = h
+	r.appendLatencies[node] = m
 	return max(m.mean, h.Appending), active || h.Appending > 0
 }
 
 // nextProbe returns the probe that the followers should run in the next round.
-func (r *slowLeaderRule) nextProbe(now time.Time) transport.Probe {
+func (r *slowLeaderDetector) nextProbe(now time.Time) transport.Probe {
 	switch {
-	case r.diskEvidence >= probeEvidence:
+	case r.diskScore >= probeScore:
 		return transport.ProbeDisk
-	case !r.probeLinkAt.IsZero() && !now.Before(r.probeLinkAt):
+	case !r.nextLinkProbeAt.IsZero() && !now.Before(r.nextLinkProbeAt):
 		return transport.ProbeLink
 	}
 	return transport.NoProbe
@@ -89,29 +89,29 @@ func (r *slowLeaderRule) nextProbe(now time.Time) transport.Probe {
 
 // observe adds one round's observation, and reports whether the leader is slow. A finding with the cause "cpu" is only
 // a suspicion, which the caller must confirm with CPU probes.
-func (r *slowLeaderRule) observe(o observation) (found slowLeaderFinding, ok bool) {
-	ownDisk, active := r.latency("", o.own)
+func (r *slowLeaderDetector) observe(o healthObservation) (found slowLeaderFinding, ok bool) {
+	ownDisk, active := r.updateAppendLatency("", o.leaderHealth)
 	disks := map[string]time.Duration{}
-	for _, p := range o.reports {
-		disks[p.ID], _ = r.latency(p.ID, p.Health)
+	for _, p := range o.followerReports {
+		disks[p.ID], _ = r.updateAppendLatency(p.ID, p.Health)
 		if o.probe == transport.ProbeDisk {
 			disks[p.ID] = max(disks[p.ID], p.Probed)
 		}
 	}
-	if len(o.reports) < o.quorum { // the followers could not form a quorum without this node
-		r.diskEvidence = 0
-		r.linkEvidence = 0
-		r.cpuEvidence = 0
+	if len(o.followerReports) < o.quorum { // the followers could not form a quorum without this node
+		r.diskScore = 0
+		r.linkScore = 0
+		r.cpuScore = 0
 		return found, false
 	}
 	diskOf := func(p healthReport) time.Duration { return disks[p.ID] }
 	successors := func(fit func(healthReport) bool) []healthReport {
-		return rankSuccessors(o.reports, diskOf,
-			func(p healthReport) bool { return fit(p) && !muchSlower(diskOf(p), ownDisk) })
+		return rankSuccessors(o.followerReports, diskOf,
+			func(p healthReport) bool { return fit(p) && !isMuchSlower(diskOf(p), ownDisk) })
 	}
 
-	if peers := nthSmallest(o.reports, o.quorum, diskOf); active {
-		if updateEvidence(&r.diskEvidence, 1, ownDisk, peers, o.stall) {
+	if peers := nthSmallest(o.followerReports, o.quorum, diskOf); active {
+		if updateScore(&r.diskScore, 1, ownDisk, peers, o.longestStall) {
 			return slowLeaderFinding{
 				"disk", ownDisk, peers,
 				successors(func(p healthReport) bool { return diskOf(p) <= peers }),
@@ -119,35 +119,35 @@ func (r *slowLeaderRule) observe(o observation) (found slowLeaderFinding, ok boo
 		}
 	}
 
-	ownLink := quorumRTT(o.reports, o.quorum-1)
+	ownLink := quorumRTT(o.followerReports, o.quorum-1)
 	switch {
-	case ownLink < slowMargin:
-		r.linkEvidence = 0
-		r.probeLinkAt = time.Time{}
+	case ownLink < slowLeaderMargin:
+		r.linkScore = 0
+		r.nextLinkProbeAt = time.Time{}
 	case o.probe == transport.ProbeLink:
-		peers := nthSmallest(o.reports, 1, func(p healthReport) time.Duration { return p.Probed })
+		peers := nthSmallest(o.followerReports, 1, func(p healthReport) time.Duration { return p.Probed })
 		// a slow link makes rounds longer, so a long round counts up to three times
-		points := min(max(int(o.elapsed/defenceInterval), 1), 3)
-		if updateEvidence(&r.linkEvidence, points, ownLink, peers, o.stall) {
+		points := min(max(int(o.elapsed/leaderCheckInterval), 1), 3)
+		if updateScore(&r.linkScore, points, ownLink, peers, o.longestStall) {
 			found = slowLeaderFinding{
 				"link", ownLink, peers,
-				successors(func(p healthReport) bool { return muchSlower(ownLink, p.Probed) }),
+				successors(func(p healthReport) bool { return isMuchSlower(ownLink, p.Probed) }),
 			}
 			return found, len(found.successors) > 0
 		}
-		if r.linkEvidence == 0 && !muchSlower(ownLink, peers) {
-			r.probeLinkAt = o.now.Add(linkProbeRetryInterval)
+		if r.linkScore == 0 && !isMuchSlower(ownLink, peers) {
+			r.nextLinkProbeAt = o.now.Add(linkProbeRetryInterval)
 		}
-	case r.probeLinkAt.IsZero():
-		r.probeLinkAt = o.now
+	case r.nextLinkProbeAt.IsZero():
+		r.nextLinkProbeAt = o.now
 	}
 
-	if o.stall < starvedStall || float64(o.cpu)*slowFactor > float64(time.Second) {
-		r.cpuEvidence = max(r.cpuEvidence-1, 0)
+	if o.longestStall < minCPUStarvationStall || float64(o.cpuPerSecond)*slowLeaderFactor > float64(time.Second) {
+		r.cpuScore = max(r.cpuScore-1, 0)
 	} else {
-		r.cpuEvidence++
-		if r.cpuEvidence >= probeEvidence {
-			r.cpuEvidence = 0
+		r.cpuScore++
+		if r.cpuScore >= probeScore {
+			r.cpuScore = 0
 			found = slowLeaderFinding{cause: "cpu", successors: successors(func(healthReport) bool { return true })}
 		}
 	}
@@ -158,20 +158,20 @@ func (r *slowLeaderRule) observe(o observation) (found slowLeaderFinding, ok boo
 // lowers the score if it is not. It reports whether the score has reached handOverScore. A latency that the leader's
 // own scheduling stall explains leaves the score unchanged, because a busy process measures its disk and its link as
 // slower than they are.
-func updateEvidence(evidence *int, points int, own, peers, stall time.Duration) bool {
+func updateScore(score *int, points int, own, peers, stall time.Duration) bool {
 	switch {
-	case !muchSlower(own, peers):
-		*evidence = max(*evidence-2, 0)
-	case muchSlower(own-stall, peers):
-		*evidence = min(*evidence+points, enoughEvidence)
-		return *evidence == enoughEvidence
+	case !isMuchSlower(own, peers):
+		*score = max(*score-2, 0)
+	case isMuchSlower(own-stall, peers):
+		*score = min(*score+points, handOverScore)
+		return *score == handOverScore
 	}
 	return false
 }
 
-// muchSlower reports whether own exceeds other by both slowFactor and slowMargin.
-func muchSlower(own, other time.Duration) bool {
-	return own-other >= slowMargin && float64(own) >= slowFactor*float64(other)
+// isMuchSlower reports whether own exceeds other by both slowLeaderFactor and slowLeaderMargin.
+func isMuchSlower(own, other time.Duration) bool {
+	return own-other >= slowLeaderMargin && float64(own) >= slowLeaderFactor*float64(other)
 }
 
 // rankSuccessors returns the followers for which fit is true, best first. A node that has given up its leadership
@@ -197,7 +197,7 @@ func nthSmallest(reports []healthReport, n int, value func(healthReport) time.Du
 		return 0
 	}
 	if len(reports) < n {
-		return probeFailed
+		return failedProbeLatency
 	}
 	values := make([]time.Duration, len(reports))
 	for i, p := range reports {

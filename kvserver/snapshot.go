@@ -44,7 +44,7 @@ func (v *stateView) write(to io.Writer) error {
 	sum := crc32.New(castagnoli)
 	w := bufio.NewWriterSize(io.MultiWriter(to, sum), 64<<10)
 	b := append([]byte(snapshotMagic), snapshotVersion)
-	b = binary.AppendUvarint(b, v.applied)
+	b = binary.AppendUvarint(b, v.appliedIndex)
 	b = binary.AppendUvarint(b, uint64(len(v.sessions)))
 	for _, s := range v.sessions {
 		b = appendSession(b, s)
@@ -69,13 +69,13 @@ func (v *stateView) write(to io.Writer) error {
 func appendSession(b []byte, s session) []byte {
 	b = binfmt.AppendBytes(b, s.id)
 	b = binary.AppendUvarint(b, s.seq)
-	return appendResult(b, s.last)
+	return appendResult(b, s.lastResult)
 }
 
 func appendResult(b []byte, r result) []byte {
 	b = append(b, byte(r.code))
-	b = binary.AppendVarint(b, r.n)
-	b = binfmt.AppendBytes(b, r.s)
+	b = binary.AppendVarint(b, r.number)
+	b = binfmt.AppendBytes(b, r.text)
 	b = binary.AppendUvarint(b, uint64(len(r.list)))
 	for _, e := range r.list {
 		b = appendResult(b, e)
@@ -83,17 +83,17 @@ func appendResult(b []byte, r result) []byte {
 	return b
 }
 
-// load fills an empty state from a snapshot.
-func (f *fsm) load(from io.Reader) error {
+// loadSnapshot fills an empty state from a snapshot.
+func (f *fsm) loadSnapshot(from io.Reader) error {
 	r := &streamReader{r: bufio.NewReaderSize(from, 64<<10), sum: crc32.New(castagnoli)}
 	head := r.readN(len(snapshotMagic) + 1)
 	if r.err == nil && (string(head[:4]) != snapshotMagic || head[4] != snapshotVersion) {
 		return fmt.Errorf("snapshot begins with %q, want %q and version %d", head, snapshotMagic, snapshotVersion)
 	}
-	f.applied = r.uvarint()
+	f.appliedIndex = r.uvarint()
 	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
 		s := session{id: string(r.bytes(maxSessionIDBytes)), seq: r.uvarint()}
-		s.last = r.result(0)
+		s.lastResult = r.result(0)
 		f.sessions.put(s)
 	}
 	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
@@ -177,7 +177,7 @@ func (r *streamReader) result(depth int) result {
 		r.err = errors.Join(r.err, errors.New("snapshot holds a result nested too deeply"))
 		return result{}
 	}
-	v := result{code: resultCode(r.readN(1)[0]), n: r.varint(), s: string(r.bytes(maxValueBytes))}
+	v := result{code: resultCode(r.readN(1)[0]), number: r.varint(), text: string(r.bytes(maxValueBytes))}
 	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
 		v.list = append(v.list, r.result(depth+1))
 	}

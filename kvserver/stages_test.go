@@ -21,7 +21,7 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 	dir := t.TempDir()
 	file := func(id string) string { return filepath.Join(dir, id, "stages.bin") }
 	k := startCluster(t, 3, func(c *Config) { c.Stages = file(c.ID) }, nil)
-	lead := k.leader()
+	lead := k.waitForLeader()
 	c := k.dial(lead)
 	for i := range 20 {
 		c.mustReply("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", i))
@@ -46,8 +46,8 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 		}
 	}
 	eventually(t, "the last write's answers in the leader's notes", func() bool {
-		read(k.conf[lead].ID)
-		own := notes[k.conf[lead].ID]
+		read(k.configs[lead].ID)
+		own := notes[k.configs[lead].ID]
 		last := slices.IndexFunc(own,
 			func(r stages.Record) bool { return r.Kind == stages.Request && r.A == stages.Hash("k19", "v19") })
 		if last < 0 {
@@ -64,10 +64,10 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 	for i := range k.nodes {
 		k.stop(i)
 	}
-	for _, conf := range k.conf {
+	for _, conf := range k.configs {
 		read(conf.ID)
 	}
-	leader := k.conf[lead].ID
+	leader := k.configs[lead].ID
 	one := func(node, what string, is func(*stages.Record) bool) stages.Record {
 		t.Helper()
 		for i := range notes[node] {
@@ -106,7 +106,7 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 	rising("apply", own.T[stages.StoreDone], applied.T[stages.ApplyBegun], applied.T[stages.ApplyDecoded],
 		applied.T[stages.ApplyLocked], applied.T[stages.ApplyDone], put.T[stages.Answered])
 	acked := 0
-	for i, conf := range k.conf {
+	for i, conf := range k.configs {
 		if conf.ID == leader {
 			continue
 		}
@@ -220,7 +220,7 @@ func medianWithConfidenceInterval(x []float64) (low, mid, high float64) {
 
 // dialLeader opens n connections to the leader.
 func (k *testCluster) dialLeader(b *testing.B, n int) []net.Conn {
-	addr := k.conf[k.leaderProcess()].Client
+	addr := k.configs[k.waitForLeaderProcess()].Client
 	conns, err := kvload.Dial(n, func() (net.Conn, error) { return net.Dial("tcp", addr) })
 	if err != nil {
 		b.Fatal(err)

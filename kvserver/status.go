@@ -56,9 +56,9 @@ type ShardStatus struct {
 
 func (s *server) status() Status {
 	st := Status{
-		ID: s.c.ID, GroupStatus: s.groups[0].status(), Log: s.c.Log, Reads: s.c.Reads,
-		Lock: s.c.Lock, LockShards: s.c.LockShards, Peers: s.votersOfAll(),
-		UptimeNS: time.Since(s.started).Nanoseconds(), Go: runtime.Version(),
+		ID: s.cfg.ID, GroupStatus: s.groups[0].status(), Log: s.cfg.Log, Reads: s.cfg.Reads,
+		Lock: s.cfg.Lock, LockShards: s.cfg.LockShards, Peers: s.votersInAllShards(),
+		UptimeNS: time.Since(s.startedAt).Nanoseconds(), Go: runtime.Version(),
 	}
 	if len(s.groups) == 1 {
 		return st
@@ -79,7 +79,7 @@ func (s *server) status() Status {
 
 // raftStats returns Raft's statistics. It reports a leader that has resigned as a follower, even if Raft is still
 // blocked and has not noticed.
-func (g *group) stats() map[string]string {
+func (g *group) raftStats() map[string]string {
 	stats := g.raft.Stats()
 	if g.reads.hasResigned() {
 		stats["state"] = raft.Follower.String()
@@ -87,8 +87,8 @@ func (g *group) stats() map[string]string {
 	return stats
 }
 
-// votersOfAll returns the nodes that vote in every shard.
-func (s *server) votersOfAll() []Peer {
+// votersInAllShards returns the nodes that vote in every shard.
+func (s *server) votersInAllShards() []Peer {
 	all := s.groups[0].voters()
 	for _, g := range s.groups[1:] {
 		voters := g.voters()
@@ -98,7 +98,7 @@ func (s *server) votersOfAll() []Peer {
 }
 
 func (g *group) status() GroupStatus {
-	stats := g.stats()
+	stats := g.raftStats()
 	st := GroupStatus{
 		Role: strings.ToLower(stats["state"]), Term: g.raft.CurrentTerm(),
 		Commit: g.raft.CommitIndex(), Applied: g.raft.AppliedIndex(), LastIndex: g.raft.LastIndex(),
@@ -110,12 +110,12 @@ func (g *group) status() GroupStatus {
 	}
 	st.Snapshot, _ = strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
 	if term, ok := g.reads.leaderTerm(); ok {
-		st.Readable = g.reads.readyFor(term)
+		st.Readable = g.reads.canServeReads(term)
 	}
-	g.changes.Lock()
-	defer g.changes.Unlock()
-	st.Won = g.changes.won
-	st.Lost = g.changes.lost
+	g.leaderChanges.Lock()
+	defer g.leaderChanges.Unlock()
+	st.Won = g.leaderChanges.won
+	st.Lost = g.leaderChanges.lost
 	return st
 }
 
@@ -132,17 +132,17 @@ type ShardHash struct {
 	SHA256  string `json:"sha256"`
 }
 
-func (s *server) stateHash(context.Context, json.RawMessage) (any, error) {
+func (s *server) handleStateHash(context.Context, json.RawMessage) (any, error) {
 	var out StateHash
 	all := sha256.New()
 	for _, g := range s.groups {
-		v := g.fsm.view()
+		v := g.fsm.newView()
 		sum := v.hash()
 		v.release()
 		all.Write(sum[:])
-		out.Applied += v.applied
+		out.Applied += v.appliedIndex
 		out.SHA256 = hex.EncodeToString(sum[:])
-		out.Shards = append(out.Shards, ShardHash{v.applied, out.SHA256})
+		out.Shards = append(out.Shards, ShardHash{v.appliedIndex, out.SHA256})
 	}
 	if len(s.groups) == 1 {
 		out.Shards = nil

@@ -13,12 +13,12 @@ import (
 
 // A storage holds the persistent state of one Raft group: log entries, term and vote, and snapshots.
 type storage struct {
-	logs   *logstore.Cache
-	stable *logstore.VoteStore
-	snaps  raft.SnapshotStore
-	meter  *meteredLog
-	file   logstore.File // nil unless the log is a single file
-	close  func() error
+	logs       *logstore.Cache
+	stable     *logstore.VoteStore
+	snaps      raft.SnapshotStore
+	meteredLog *meteredLog
+	file       logstore.File // nil unless the log is a single file
+	close      func() error
 }
 
 // openStorage opens the kind of storage that c.Log names, below c.Dir. If wrap is not nil, it wraps the log store.
@@ -27,16 +27,16 @@ func openStorage(
 ) (*storage, error) {
 	m := &meteredLog{tracer: tracer}
 	mem := raft.NewInmemStore()
-	s := &storage{meter: m, snaps: raft.NewInmemSnapshotStore(), close: func() error { return nil }}
+	s := &storage{meteredLog: m, snaps: raft.NewInmemSnapshotStore(), close: func() error { return nil }}
 	var entries raft.LogStore = mem
 	var votes raft.StableStore = mem
 	if c.Log != "memory" {
 		o := logstore.Options{
-			Kind: c.Log, Dir: c.Dir, DataDir: dataDir(c.Dir), SegmentBytes: c.SegmentBytes, Times: &m.disk,
-			UnsyncedSnapshots: c.Bug == bugSnapshotNames,
+			Kind: c.Log, Dir: c.Dir, DataDir: dataDir(c.Dir), SegmentBytes: c.SegmentBytes, Times: &m.diskTimes,
+			UnsyncedSnapshots: c.Bug == bugUnsyncedSnapshotDir,
 		}
 		if c.Bug == bugAckBeforeFsync {
-			o.SyncEvery = lazySyncInterval
+			o.SyncEvery = ackBeforeFsyncSyncInterval
 		}
 		disk, snaps, err := logstore.Open(o, log)
 		if err != nil {
@@ -48,7 +48,7 @@ func openStorage(
 	if wrap != nil {
 		entries = wrap(entries)
 	}
-	m.LogStore = plantLogBug(c, entries)
+	m.LogStore = withHangingLogBug(c, entries)
 	s.logs = logstore.NewCache(m, c.LogCache, c.LogCacheBytes, c.SnapshotBytes)
 	s.stable = logstore.NewVoteStore(votes)
 	return s, nil
@@ -62,18 +62,18 @@ type meteredLog struct {
 	tracer      *stages.Recorder
 	group       uint8 // the shard number, for trace records
 	// the last term that got a trace record; it needs no lock, because Raft stores from one goroutine
-	term              uint64
-	disk              logstore.DiskTimes
-	store, fsync      histogram
-	entries, bytes    atomic.Uint64
-	appends, appendNS atomic.Uint64
-	appendStart       atomic.Int64 // monotonic start time in ns of the append in progress; 0 if there is none
+	lastTracedTerm             uint64
+	diskTimes                  logstore.DiskTimes
+	storeLatency, fsyncLatency histogram
+	entries, bytes             atomic.Uint64
+	appends, appendNS          atomic.Uint64
+	appendStart                atomic.Int64 // monotonic start time in ns of the append in progress; 0 if there is none
 }
 
 // currentAppendAge returns how long the append in progress has run, or 0 if there is none.
 func (m *meteredLog) currentAppendAge() time.Duration {
 	if begun := m.appendStart.Load(); begun != 0 {
-		return time.Duration(monotonic() - begun)
+		return time.Duration(monotonicNS() - begun)
 	}
 	return 0
 }
@@ -86,9 +86,9 @@ func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
 	if m.beforeStore != nil {
 		m.beforeStore(logs)
 	}
-	m.disk.Reset()
+	m.diskTimes.Reset()
 	start := time.Now()
-	m.appendStart.Store(monotonic())
+	m.appendStart.Store(monotonicNS())
 	err := m.LogStore.StoreLogs(logs)
 	for err != nil && m.shouldRetry != nil && m.shouldRetry(logs) {
 		err = m.LogStore.StoreLogs(logs)
@@ -97,9 +97,9 @@ func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
 	m.appendNS.Add(uint64(took))
 	m.appends.Add(1)
 	m.appendStart.Store(0)
-	m.store.record(took)
-	if synced, ok := m.disk.Fsync(); ok {
-		m.fsync.record(synced)
+	m.storeLatency.record(took)
+	if synced, ok := m.diskTimes.Fsync(); ok {
+		m.fsyncLatency.record(synced)
 	}
 	m.entries.Add(uint64(len(logs)))
 	var n int
@@ -113,11 +113,11 @@ func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
 			B: logs[len(logs)-1].Index,
 			T: [9]int64{stages.StoreBegun: m.tracer.At(start), stages.StoreDone: m.tracer.At(start.Add(took))},
 		}
-		m.disk.Note(&rec, m.tracer)
+		m.diskTimes.Note(&rec, m.tracer)
 		m.tracer.Note(&rec)
 		for _, l := range logs {
-			if l.Term != m.term {
-				m.term = l.Term
+			if l.Term != m.lastTracedTerm {
+				m.lastTracedTerm = l.Term
 				m.tracer.Note(&stages.Record{
 					Kind: stages.Term, Group: m.group, Peer: stages.NoPeer, A: l.Index,
 					B: l.Term, T: [9]int64{rec.T[stages.StoreBegun]},

@@ -18,22 +18,22 @@ type healthReport struct {
 }
 
 // A healthPoller requests health reports from peers.
-type surveyor struct {
-	link       peerLink
-	mu         sync.Mutex
-	unanswered map[string]int // number of unanswered requests, by Raft address
+type healthPoller struct {
+	link             peerTransport
+	mu               sync.Mutex
+	unansweredByAddr map[string]int // number of unanswered requests, by Raft address
 }
 
 const (
-	maxUnanswered = 4
-	surveyTimeout = 2 * probeTimeout
-	surveyGrace   = 20 * time.Millisecond // how long to wait for the other peers once enough have replied
+	maxUnansweredPerPeer  = 4
+	healthPollTimeout     = 2 * probeTimeout
+	healthPollGracePeriod = 20 * time.Millisecond // how long to wait for the other peers once enough have replied
 )
 
 // poll requests a health report from each peer, and returns the reports in the order of their arrival. It returns early
 // once the needed number of peers have replied, or can no longer do so. It skips a peer that has too many unanswered
 // requests.
-func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe transport.Probe) (reports []healthReport) {
+func (s *healthPoller) poll(ctx context.Context, peers []Peer, need int, probe transport.Probe) (reports []healthReport) {
 	type answer struct {
 		healthReport
 		err error
@@ -52,11 +52,11 @@ func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe tra
 			answers <- answer{healthReport{p, h, max(time.Since(start)-h.Took, 0)}, err}
 		}()
 	}
-	timeout := time.NewTimer(surveyTimeout)
+	timeout := time.NewTimer(healthPollTimeout)
 	defer timeout.Stop()
 	for ; pending > 0 && len(reports)+pending >= need; pending-- {
 		if len(reports) >= need {
-			timeout.Reset(surveyGrace)
+			timeout.Reset(healthPollGracePeriod)
 		}
 		select {
 		case a := <-answers:
@@ -73,18 +73,18 @@ func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe tra
 }
 
 // tryBeginRequest counts a request to p. It returns false if p already has too many unanswered requests.
-func (s *surveyor) tryBeginRequest(p Peer) bool {
+func (s *healthPoller) tryBeginRequest(p Peer) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.unanswered[p.Raft] == maxUnanswered {
+	if s.unansweredByAddr[p.Raft] == maxUnansweredPerPeer {
 		return false
 	}
-	s.unanswered[p.Raft]++
+	s.unansweredByAddr[p.Raft]++
 	return true
 }
 
-func (s *surveyor) endRequest(p Peer) {
+func (s *healthPoller) endRequest(p Peer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unanswered[p.Raft]--
+	s.unansweredByAddr[p.Raft]--
 }

@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-func TestThreeNodesReplicateAndRedirect(t *testing.T) {
+func TestThreeNodesReplicateWritesAndRedirectClientsToLeader(t *testing.T) {
 	t.Parallel()
 	for _, log := range []string{"wal", "bolt", "memory"} {
 		t.Run("writes are replicated with log "+log, func(t *testing.T) {
 			k := startCluster(t, 3, func(c *Config) { c.Log = log }, nil)
-			lead := k.leader()
+			lead := k.waitForLeader()
 			c := k.dial(lead)
 			for i := range 100 {
 				c.mustReply("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", i))
@@ -18,8 +18,8 @@ func TestThreeNodesReplicateAndRedirect(t *testing.T) {
 			c.mustReply(`"v42"`, "GET", "k42")
 
 			other := k.dial((lead + 1) % 3)
-			moved := movedReply("k42", k.conf[lead].Client)
-			other.mustRedirect("k42", k.conf[lead].Client)
+			moved := movedReply("k42", k.configs[lead].Client)
+			other.mustRedirect("k42", k.configs[lead].Client)
 			other.mustReply(moved, "SET", "k42", "x")
 			other.mustReply("OK", "READONLY")
 			eventually(t, "follower that caught up", func() bool { return other.do("GET", "k99") == `"v99"` })
