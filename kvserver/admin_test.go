@@ -44,7 +44,7 @@ func TestAdminEndpointsReportStateAndChangeLeader(t *testing.T) {
 			})
 		}
 	})
-	t.Run("metrics count", func(t *testing.T) {
+	t.Run("metrics count the commands and their latency", func(t *testing.T) {
 		var m Metrics
 		k.callAdmin(lead, "GET", "/metrics", "", &m)
 		if m.EntryCommands < 20 || m.ReadsConfirmed < 1 || m.Store.Count < 20 || m.Commit.P50NS == 0 ||
@@ -52,7 +52,7 @@ func TestAdminEndpointsReportStateAndChangeLeader(t *testing.T) {
 			t.Errorf("metrics = %+v, want at least 20 commands, a read, and what they cost", m)
 		}
 	})
-	t.Run("an asker hears the same", func(t *testing.T) {
+	t.Run("an Asker gets the same status as HTTP", func(t *testing.T) {
 		a := NewAsker(k.configs[lead].Admin)
 		defer a.Close()
 		for range 3 { // all three iterations use the same connection
@@ -87,7 +87,7 @@ func TestAdminEndpointsReportStateAndChangeLeader(t *testing.T) {
 			t.Errorf("GET /ask without an upgrade = %d %q, want 400 and a reason", code, e.Error)
 		}
 	})
-	t.Run("a GC pause is as long as asked, and the runtime sees it", func(t *testing.T) {
+	t.Run("a GC pause has the requested length and shows in runtime metrics", func(t *testing.T) {
 		before := runtimeMetrics().GCPauses
 		var p struct {
 			PauseNS int64 `json:"pause_ns"`
@@ -106,7 +106,7 @@ func TestAdminEndpointsReportStateAndChangeLeader(t *testing.T) {
 			t.Errorf("the runtime's GC pauses went from %+v to %+v, want one of about 50ms", before, after)
 		}
 	})
-	t.Run("bad requests are told so", func(t *testing.T) {
+	t.Run("invalid requests get status 400 and a reason", func(t *testing.T) {
 		for _, tt := range []struct {
 			path, body string
 			want       int
@@ -122,7 +122,7 @@ func TestAdminEndpointsReportStateAndChangeLeader(t *testing.T) {
 			}
 		}
 	})
-	t.Run("a kicked follower takes over", func(t *testing.T) {
+	t.Run("a follower that is told to start an election becomes the leader", func(t *testing.T) {
 		successor := (lead + 1) % 3
 		var ok struct{ OK bool }
 		if code := k.callAdmin(successor, "POST", "/kick", "", &ok); code != 200 {

@@ -21,7 +21,7 @@ const (
 // padding and 20 fields in each command.
 func BenchmarkPutCodecs(b *testing.B) {
 	b.Run("plain", func(b *testing.B) { comparePutsAcrossCodecs(b, 0, 0) })
-	b.Run("fat", func(b *testing.B) { comparePutsAcrossCodecs(b, 4<<10, 20) })
+	b.Run("with padding and unused fields", func(b *testing.B) { comparePutsAcrossCodecs(b, 4<<10, 20) })
 }
 
 func comparePutsAcrossCodecs(b *testing.B, bloat, fields int) {

@@ -153,15 +153,15 @@ func TestDecodeEntryRejectsMalformedLogEntries(t *testing.T) {
 	for _, tt := range []struct {
 		name, entry, want string
 	}{
-		{"nothing", "", "truncated"},
+		{"an empty entry", "", "truncated"},
 		{"an unknown codec", "\xc8rest", "codec 200 is unknown: this version knows 1 (binary) to 7 (avro)"},
 		{"codec 0", "\x00", "codec 0 is unknown"},
-		{"text that ends early", "\x03{\"commands\":[", "json: unexpected end"},
-		{"a command nobody knows", `` + "\x03" + `{"commands":[{"command":"flushall","args":[]}]}`, `command "flushall" with 0 arguments is unknown`},
-		{"arguments that do not fit", `` + "\x03" + `{"commands":[{"command":"set","args":["aw=="]}]}`, `command "set" with 1 arguments is unknown`},
-		{"an empty kind", "\x04<entry><command></command></entry>", `command "" with 0 arguments`},
-		{"two documents", "\x04<entry></entry><entry></entry>", "trailing bytes"},
-		{"a kind beyond the last", "\x02\x0a\x03\x08\x90\x02", "command kind 272"},
+		{"truncated JSON", "\x03{\"commands\":[", "json: unexpected end"},
+		{"an unknown command", `` + "\x03" + `{"commands":[{"command":"flushall","args":[]}]}`, `command "flushall" with 0 arguments is unknown`},
+		{"wrong number of arguments", `` + "\x03" + `{"commands":[{"command":"set","args":["aw=="]}]}`, `command "set" with 1 arguments is unknown`},
+		{"an empty command name", "\x04<entry><command></command></entry>", `command "" with 0 arguments`},
+		{"two XML documents", "\x04<entry></entry><entry></entry>", "trailing bytes"},
+		{"a command kind out of range", "\x02\x0a\x03\x08\x90\x02", "command kind 272"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if _, err := decodeEntry([]byte(tt.entry), nil); err == nil || !strings.Contains(err.Error(), tt.want) {

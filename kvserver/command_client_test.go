@@ -28,7 +28,7 @@ func TestConnectionCommandRepliesMatchRedis(t *testing.T) {
 		lines [][2]string // each pair is a command and its expected reply
 	}{
 		{"version 2 is the default", [][2]string{{"HELLO", hello2}, {"GET none", "$-1\r\n"}, {"CONFIG GET save", "*2\r\n$4\r\nsave\r\n$0\r\n\r\n"}}},
-		{"version 3 has nulls and maps of its own", [][2]string{
+		{"version 3 has its own null and map types", [][2]string{
 			{"HELLO 3", hello3},
 			{"GET none", "_\r\n"},
 			{"MGET a b", "*2\r\n_\r\n_\r\n"},
@@ -49,7 +49,7 @@ func TestConnectionCommandRepliesMatchRedis(t *testing.T) {
 			{"GET none", "$-1\r\n"},
 			{"CLIENT GETNAME", "$-1\r\n"},
 		}},
-		{"a password is for nothing", [][2]string{
+		{"any password is accepted for the default user", [][2]string{
 			{"AUTH x", noPassword},
 			{"AUTH default x", "+OK\r\n"},
 			{"AUTH nope x", noUser},
@@ -57,7 +57,7 @@ func TestConnectionCommandRepliesMatchRedis(t *testing.T) {
 			{"HELLO 3 AUTH default x SETNAME me", hello3},
 			{"CLIENT GETNAME", "$2\r\nme\r\n"},
 		}},
-		{"names", [][2]string{
+		{"connection names and ids", [][2]string{
 			{"CLIENT GETNAME", "$-1\r\n"},
 			{"CLIENT SETNAME ab", "+OK\r\n"},
 			{"CLIENT GETNAME", "$2\r\nab\r\n"},
@@ -67,14 +67,14 @@ func TestConnectionCommandRepliesMatchRedis(t *testing.T) {
 			{"CLIENT ID", ":N\r\n"},
 			{"CLIENT ID x", "-ERR wrong number of arguments for 'client|id' command\r\n"},
 		}},
-		{"what libraries send first", [][2]string{
+		{"CLIENT subcommands that libraries send on connect", [][2]string{
 			{"CLIENT SETINFO LIB-NAME x", "+OK\r\n"},
 			{"CLIENT NO-EVICT on", "+OK\r\n"},
 			{"CLIENT NO-EVICT x", "-ERR syntax error\r\n"},
 			{"CLIENT NO-TOUCH on", "+OK\r\n"},
 			{"CLIENT MAINT_NOTIFICATIONS ON", "-ERR unknown subcommand 'MAINT_NOTIFICATIONS'. Try CLIENT HELP.\r\n"},
 		}},
-		{"nothing is tracked, so nothing may be kept", [][2]string{
+		{"client-side caching is refused", [][2]string{
 			{"CLIENT TRACKING ON OPTIN", "+OK\r\n"},
 			{"CLIENT CACHING YES", "-ERR CLIENT CACHING is not supported: clients are not told when a value changes, so they must not keep it\r\n"},
 			{"CLIENT TRACKING OFF", "+OK\r\n"},
@@ -87,7 +87,7 @@ func TestConnectionCommandRepliesMatchRedis(t *testing.T) {
 			{"CLIENT GETNAME", "$-1\r\n"},
 			{"RESET x", "-ERR wrong number of arguments for 'reset' command\r\n"},
 		}},
-		{"one database", [][2]string{{"SELECT 0", "+OK\r\n"}, {"SELECT 99", "-ERR DB index is out of range\r\n"}, {"SELECT x", "-ERR value is not an integer or out of range\r\n"}}},
+		{"only database 0 exists", [][2]string{{"SELECT 0", "+OK\r\n"}, {"SELECT 99", "-ERR DB index is out of range\r\n"}, {"SELECT x", "-ERR value is not an integer or out of range\r\n"}}},
 		{"quit", [][2]string{{"PING", "+PONG\r\n"}, {"ECHO a", "$1\r\na\r\n"}, {"QUIT", "+OK\r\n"}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -130,14 +130,14 @@ func TestHTTPRequestOnClientPortClosesConnectionWithoutWriting(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	const body = "Content-Type: text/plain\r\nContent-Length: 16\r\n\r\nSET pwned yes\r\n"
 	for name, head := range map[string]string{
-		"a form":                      "POST / HTTP/1.1\r\nHost: 127.0.0.1:6379\r\n",
-		"a path that looks like more": "POST /a%20b?c HTTP/1.1\r\n",
-		"any other method":            "PUT / HTTP/1.1\r\n",
-		"one that is a command too":   "GET / HTTP/1.1\r\n",
-		"the second line alone":       "Host: 127.0.0.1:6379\r\n",
-		"without a space":             "host:127.0.0.1\r\n",
-		"as an array":                 string(appendCommand(nil, "post", "/", "HTTP/1.1")),
-		"version 2 of HTTP":           "PRI * HTTP/2.0\r\n",
+		"a form submission":                        "POST / HTTP/1.1\r\nHost: 127.0.0.1:6379\r\n",
+		"a path with an escaped space and a query": "POST /a%20b?c HTTP/1.1\r\n",
+		"a method other than POST":                 "PUT / HTTP/1.1\r\n",
+		"a method that is also a Redis command":    "GET / HTTP/1.1\r\n",
+		"only the Host header":                     "Host: 127.0.0.1:6379\r\n",
+		"a Host header without a space":            "host:127.0.0.1\r\n",
+		"a request line sent as a RESP array":      string(appendCommand(nil, "post", "/", "HTTP/1.1")),
+		"version 2 of HTTP":                        "PRI * HTTP/2.0\r\n",
 	} {
 		c := k.dial(0)
 		io.WriteString(c.conn, head+body)

@@ -82,21 +82,21 @@ func TestSlowLeaderDetectorFindsCauseAndPicksSuccessor(t *testing.T) {
 		followers        []node
 		cause, successor string
 	}{
-		"baseline":           {disk: ms, followers: []node{fast, fast}},
-		"below the margin":   {disk: 4 * ms, followers: []node{fast, fast}},
-		"slow disk":          {disk: 11 * ms, followers: []node{fine, fast}, cause: "disk", successor: "b"},
-		"spikes":             {disk: 500 * ms, every: 2, followers: []node{fast, fast}},
-		"all slow":           {disk: 60 * ms, followers: []node{slow, slow}},
-		"quorum slow":        {disk: 60 * ms, followers: []node{fast, slow}},
-		"one of four slow":   {disk: 60 * ms, followers: []node{slow, fine, fast, fine}, cause: "disk", successor: "c"},
-		"follower down":      {disk: 60 * ms, followers: []node{fast}},
-		"shared disk stalls": {disk: 900 * ms, followers: []node{stuck, stuck}},
-		"busy leader":        {disk: 20 * ms, stall: 18 * ms, cpu: 900 * ms, followers: []node{fast, fast}},
-		"not back":           {disk: 60 * ms, followers: []node{former, fast}, cause: "disk", successor: "b"},
-		"slow link":          {followers: []node{far, near}, cause: "link", successor: "b"},
-		"all links slow":     {followers: []node{far, far}},
-		"one link slow":      {followers: []node{{rtt: 50 * ms}, {rtt: ms}}},
-		"starved":            {stall: 80 * ms, cpu: 100 * ms, followers: []node{slow, fast}, cause: "cpu", successor: "b"},
+		"baseline": {disk: ms, followers: []node{fast, fast}},
+		"the disk is slower by less than the margin": {disk: 4 * ms, followers: []node{fast, fast}},
+		"slow disk":                      {disk: 11 * ms, followers: []node{fine, fast}, cause: "disk", successor: "b"},
+		"occasional latency spikes":      {disk: 500 * ms, every: 2, followers: []node{fast, fast}},
+		"all slow":                       {disk: 60 * ms, followers: []node{slow, slow}},
+		"no quorum of followers is fast": {disk: 60 * ms, followers: []node{fast, slow}},
+		"one of four slow":               {disk: 60 * ms, followers: []node{slow, fine, fast, fine}, cause: "disk", successor: "c"},
+		"follower down":                  {disk: 60 * ms, followers: []node{fast}},
+		"shared disk stalls":             {disk: 900 * ms, followers: []node{stuck, stuck}},
+		"busy leader":                    {disk: 20 * ms, stall: 18 * ms, cpu: 900 * ms, followers: []node{fast, fast}},
+		"a former leader is not chosen as successor": {disk: 60 * ms, followers: []node{former, fast}, cause: "disk", successor: "b"},
+		"slow link":                    {followers: []node{far, near}, cause: "link", successor: "b"},
+		"all links slow":               {followers: []node{far, far}},
+		"one link slow":                {followers: []node{{rtt: 50 * ms}, {rtt: ms}}},
+		"the leader is starved of CPU": {stall: 80 * ms, cpu: 100 * ms, followers: []node{slow, fast}, cause: "cpu", successor: "b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var rule slowLeaderDetector

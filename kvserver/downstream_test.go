@@ -162,14 +162,14 @@ func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 		late       uint64 // expected number of attempts that time out
 	}{
 		{"slow", late, Downstream{Timeout: Duration(5 * time.Second)}, nil, "OK", slow, 0, 0, 0},
-		{"slow, and nobody waits", late, Downstream{Timeout: Duration(5 * time.Second), Mode: "async"}, nil, "OK", 0, 0, 0, 0},
-		{"refuses", refuse, Downstream{}, nil, "(error) UNKNOWN downstream 127.0.0.1:", 0, 0, 1, 0},
-		{"refuses, and nobody cares", refuse, Downstream{OnError: "ignore"}, nil, "OK", 0, 0, 1, 0},
-		{"refuses again and again", refuse, Downstream{Retries: 3, Backoff: Duration(5 * time.Millisecond)}, nil, "(error) UNKNOWN downstream", 35 * time.Millisecond, 3, 1, 0},
-		{"does it at the second attempt", second, Downstream{Retries: 3, Backoff: Duration(time.Millisecond)}, nil, "OK", 0, 1, 0, 0},
-		{"hangs", never, Downstream{Timeout: Duration(40 * time.Millisecond), Retries: 1, Backoff: Duration(time.Millisecond)}, nil, "(error) UNKNOWN downstream", 80 * time.Millisecond, 1, 1, 2},
-		{"hangs for longer than a command may take", never, Downstream{Timeout: Duration(time.Minute)}, func(c *Config) { c.Timeout = Duration(time.Second) }, "(error) UNKNOWN downstream", time.Second, 0, 0, 0},
-		{"hangs, and nobody waits", never, Downstream{Timeout: Duration(time.Minute), Mode: "async"}, nil, "OK", 0, 0, 0, 0},
+		{"slow cache in async mode", late, Downstream{Timeout: Duration(5 * time.Second), Mode: "async"}, nil, "OK", 0, 0, 0, 0},
+		{"cache returns an error", refuse, Downstream{}, nil, "(error) UNKNOWN downstream 127.0.0.1:", 0, 0, 1, 0},
+		{"cache returns an error that is ignored", refuse, Downstream{OnError: "ignore"}, nil, "OK", 0, 0, 1, 0},
+		{"cache returns an error on every retry", refuse, Downstream{Retries: 3, Backoff: Duration(5 * time.Millisecond)}, nil, "(error) UNKNOWN downstream", 35 * time.Millisecond, 3, 1, 0},
+		{"cache succeeds on the second attempt", second, Downstream{Retries: 3, Backoff: Duration(time.Millisecond)}, nil, "OK", 0, 1, 0, 0},
+		{"cache hangs", never, Downstream{Timeout: Duration(40 * time.Millisecond), Retries: 1, Backoff: Duration(time.Millisecond)}, nil, "(error) UNKNOWN downstream", 80 * time.Millisecond, 1, 1, 2},
+		{"cache hangs past the client command timeout", never, Downstream{Timeout: Duration(time.Minute)}, func(c *Config) { c.Timeout = Duration(time.Second) }, "(error) UNKNOWN downstream", time.Second, 0, 0, 0},
+		{"cache hangs in async mode", never, Downstream{Timeout: Duration(time.Minute), Mode: "async"}, nil, "OK", 0, 0, 0, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.d.Timeout == 0 {

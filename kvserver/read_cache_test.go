@@ -14,9 +14,9 @@ func TestColdCacheWarmsUpOnlyIfMissesDoNotTimeOut(t *testing.T) {
 		maxQueueWait Duration
 		warms        bool
 	}{
-		"fewer reads than the loader serves": {150, 0, true},
-		"more reads":                         {600, 0, false},
-		"more reads, queue bounded by time":  {600, 50 * ms, true},
+		"fewer reads than the loader serves":                            {150, 0, true},
+		"more reads than the loader serves":                             {600, 0, false},
+		"more reads than the loader serves, with a limit on queue wait": {600, 50 * ms, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rc := newReadCache(Config{CacheMiss: 5 * ms, CacheTimeout: 100 * ms, MaxQueueWait: tt.maxQueueWait}, true)

@@ -100,7 +100,7 @@ func TestShardedClusterRoutesKeysToTheirShardLeaders(t *testing.T) {
 		}
 	})
 	clients := []*testClient{k.dial(0), k.dial(1), k.dial(2)}
-	t.Run("each node serves the keys of its shards, and says where the others are", func(t *testing.T) {
+	t.Run("each node serves the keys of its shards and redirects the others", func(t *testing.T) {
 		for i := range 60 {
 			key := fmt.Sprint("k", i)
 			lead := at[slots.ShardOf(key, shards)]
@@ -126,7 +126,7 @@ func TestShardedClusterRoutesKeysToTheirShardLeaders(t *testing.T) {
 			t.Errorf("pipeline = %v, want %v", got, want)
 		}
 	})
-	t.Run("any pipeline over shards is answered as if command by command", func(t *testing.T) {
+	t.Run("random pipelines over shards behave like sequential commands", func(t *testing.T) {
 		seed := time.Now().UnixNano()
 		rng := rand.New(rand.NewPCG(uint64(seed), 0))
 		keys := []string{keyInShard(0, shards, 50), keyInShard(0, shards, 51), keyInShard(3, shards, 50), keyInShard(3, shards, 51)}
@@ -179,7 +179,7 @@ func TestShardedClusterRoutesKeysToTheirShardLeaders(t *testing.T) {
 		clients[0].mustReply("(integer) 0", "SESSION", "{"+a+"}s")
 		clients[0].mustReply("OK", "ONCE", "{"+a+"}s", "1", "SET", a, "once")
 	})
-	t.Run("DBSIZE is of the shards that a node leads", func(t *testing.T) {
+	t.Run("DBSIZE counts only the shards that a node leads", func(t *testing.T) {
 		want := [3]int{}
 		for i := range 60 {
 			want[at[slots.ShardOf(fmt.Sprint("k", i), shards)]]++
