@@ -37,7 +37,7 @@ type linkTracker struct {
 	sawHTTP2  bool
 }
 
-// A trackedConn is the state of one observed TCP connection from the tool to a node.
+// A conn is the state of one observed TCP connection from the load tool to a node.
 type conn struct {
 	number        int
 	node          string
