@@ -52,8 +52,8 @@ func TestGeneratedTables(t *testing.T) {
 
 var codeBlockPattern = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
 
-// An exampleRunner is a program that runs an example from the docs. A runner without a Parquet library reads CSV
-// instead, with the changes to the example that the page describes.
+// An exampleRunner is a program that runs a code example from the docs. If the program lacks a Parquet library, the
+// example is changed to read CSV instead, as the docs describe.
 type exampleRunner struct {
 	run             []string
 	importCheck     string   // a snippet that succeeds only if the required libraries are installed
@@ -67,7 +67,7 @@ var (
 		"python": {
 			{[]string{"python3", "-c"}, "import pandas, pyarrow", nil},
 			{[]string{"python3", "-c"}, "import pandas", pandasCSV},
-			// Debian's Python, in case another one comes first in PATH
+			// This is Debian's Python, in case another Python comes first in PATH.
 			{[]string{"/usr/bin/python3", "-c"}, "import pandas", pandasCSV},
 		},
 		"r": {

@@ -17,21 +17,23 @@ import (
 	"brownout/internal/run"
 )
 
-// An ednEvent is an operation's invocation or, if done is set, its completion.
+// An ednEvent is one line of a history in Jepsen's EDN format: an operation's invocation or, if done is set, its
+// completion.
 type ednEvent struct {
 	op   *history.Op
 	at   int64
 	done bool
 }
 
+// writeEDNHistory writes a run's history with [writeEDN], and returns the number of operations.
 func ednHistory(w io.Writer, r Run, _ string) (int, error) {
 	return writeEDN(w, func(visit func(*history.Op) error) error { return eachOp(r.Files, visit) })
 }
 
 // writeEDN writes a history in the format of Jepsen and Knossos: a map for each invocation and each completion, with
-// [key value] as the value. A cas that found another value is written as :fail, without that value. An append
-// concatenates strings, for which Knossos has no model. Only operations in flight are held in memory, since a run's
-// history is sorted by call time.
+// [key value] as the value. A compare-and-swap that found another value is written as :fail, without that value. An
+// append concatenates strings, for which Knossos has no model. Only operations in flight are held in memory, since a
+// run's history is sorted by call time.
 func writeEDN(w io.Writer, each func(visit func(*history.Op) error) error) (n int, err error) {
 	out := bufio.NewWriter(w)
 	index := 0
@@ -51,7 +53,8 @@ func writeEDN(w io.Writer, each func(visit func(*history.Op) error) error) (n in
 			return fmt.Errorf("%s:%d: not sorted by call_ns, as this format needs: use parquet or csv",
 				run.HistoryFile, n+1)
 		}
-		// Operations that return exactly at this call time count as concurrent with it.
+		// Write the completions that precede this call. An operation that returns exactly at this call time counts as
+		// concurrent with it.
 		for ; len(pending) > 0 && pending[0].at < op.Call; pending = pending[1:] {
 			write(pending[0])
 		}

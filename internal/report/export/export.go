@@ -1,7 +1,7 @@
 // Package export writes recorded runs in formats that other programs read.
 //
-// A table is one file for all runs, with a column for each field of its row type. The other formats write one file per
-// run.
+// The Parquet and CSV formats write tables. Each table is one file for all runs, with a column for each field of its
+// row type. The other formats write one file per run.
 package export
 
 import (
@@ -19,15 +19,15 @@ import (
 // A Format is an export file format.
 type Format string
 
-// Formats.
+// The supported export formats.
 const (
 	Parquet     Format = "parquet"
 	CSV         Format = "csv"
 	OpenMetrics Format = "openmetrics" // telemetry, for Prometheus
 	HDR         Format = "hlog"        // latencies, for HdrHistogram's tools
 	EDN         Format = "edn"         // histories, for Jepsen's and Knossos' checkers
-	Pprof       Format = "pprof"       // stacks, for go tool pprof
-	Folded      Format = "folded"      // stacks, for flame graph tools
+	Pprof       Format = "pprof"       // sampled stacks, for go tool pprof
+	Folded      Format = "folded"      // sampled stacks, for flame graph tools
 )
 
 // Formats lists all formats.
@@ -41,19 +41,20 @@ func (f Format) Check() error {
 	return nil
 }
 
-// A Run is the files and the result of one run.
+// A Run holds the files and the result of one recorded run.
 type Run struct {
 	Files  fs.FS // the run's directory
 	Result run.Result
 }
 
-// A Table describes a written file.
+// A Table describes one file that an export has written.
 type Table struct {
 	File string `json:"file"`
 	Rows int    `json:"rows"` // number of rows, samples, histograms, operations or stacks
 }
 
-// Write exports runs into a directory, creating it if needed. It replaces all existing tables or, on an error, none.
+// Write exports runs into a directory, which it creates if needed. For a table format, it replaces either all existing
+// tables or, on an error, none of them.
 func Write(folder string, format Format, runs iter.Seq2[Run, error]) ([]Table, error) {
 	if err := format.Check(); err != nil {
 		return nil, err
@@ -120,6 +121,7 @@ func (t *tableSet) create(folder string, format Format) error {
 	)
 }
 
+// createTable creates the named table, stores it in *to, and adds it to the files of t.
 func create[Row any](t *tableSet, to **table[Row], folder, name string, format Format) error {
 	made, err := newTable[Row](folder, name, format, reflect.TypeFor[Row]())
 	if err != nil {

@@ -24,7 +24,7 @@ import (
 // zeroMonotonic is the host's monotonic clock at the run's time 0, in nanoseconds.
 const zeroMonotonic = int64(5e12)
 
-// recordedRun returns a run of three operations. The leader has a trace record of the first.
+// recordedRun returns a run of three operations. Only the first operation has a trace record, which is on the leader.
 func recordedRun(t *testing.T) Run {
 	t.Helper()
 	head, err := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: "n1", Members: []string{"n1"}})

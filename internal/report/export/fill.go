@@ -174,7 +174,7 @@ func (t *tableSet) addEvents(r Run) error {
 		return err
 	}
 	for _, e := range events {
-		var raw struct { // these fields in the JSON form that they have in events.jsonl
+		var raw struct { // These fields keep the JSON form that they have in events.jsonl.
 			Requested, Measured json.RawMessage
 			Rest                json.RawMessage `json:"data"`
 		}

@@ -10,10 +10,10 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// A Column is an extra column of the runs table.
+// A Column is an extra column that [MarkedRuns] adds to the runs table.
 type Column struct {
 	Name string
-	Zero any // zero value of its type: string, int64, bool, or *float64 for a nullable number
+	Zero any // the zero value of the column's type: string, int64, bool, or *float64 for a nullable number
 }
 
 // A Marked is a run's result together with a value for each extra [Column].
@@ -22,7 +22,7 @@ type Marked struct {
 	Values []any
 }
 
-// MarkedRuns writes the runs table with extra columns in front.
+// MarkedRuns writes the runs table with the extra columns before its usual columns.
 func MarkedRuns(folder string, format Format, extra []Column, runs []Marked) (Table, error) {
 	if format != Parquet && format != CSV {
 		return Table{}, fmt.Errorf("format %q: want %s or %s", format, Parquet, CSV)

@@ -18,7 +18,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A family is an OpenMetrics metric family: a metric and its time series, keyed by their labels.
+// A metricFamily is an OpenMetrics metric family: a metric and its time series, keyed by their labels.
 type family struct {
 	run.Metric
 	series map[string]*timeSeries

@@ -10,9 +10,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// This file writes flat Parquet tables: one PLAIN-encoded, zstd-compressed page for each column of a row group.
-// A general library would add a sixth to the build time. The tests read the files back with one.
-// Field numbers and enumerations are those of parquet.thrift in apache/parquet-format.
+// This file writes flat Parquet tables: one PLAIN-encoded, zstd-compressed page for each column of a row group. A
+// general Parquet library would add a sixth to the build time, so only the tests use one, to read the files back. Field
+// numbers and enumerations are those of parquet.thrift in apache/parquet-format.
 
 const (
 	parquetMagic = "PAR1"
@@ -77,7 +77,7 @@ func (c *parquetColumn) add(v reflect.Value) int {
 
 // takePage returns the column's page, uncompressed, and empties the column.
 func (c *parquetColumn) takePage() (page []byte) {
-	if c.optional { // definition levels: their length, then one bit-packed run
+	if c.optional { // The page starts with the definition levels: their length, then one bit-packed run.
 		levels := append(binary.AppendUvarint(nil, uint64(len(c.defined.bytes))<<1|1), c.defined.bytes...)
 		page = append(binary.LittleEndian.AppendUint32(nil, uint32(len(levels))), levels...)
 	}
@@ -150,12 +150,14 @@ func (w *parquetWriter[Row]) endGroup() error {
 		c := &w.columns[i]
 		page := c.takePage()
 		packed := w.zstd.EncodeAll(page, nil)
-		header := thriftStruct{ // PageHeader: a data page, its sizes, and its DataPageHeader
+		// This is a PageHeader with the page type (data), the page's sizes, and a DataPageHeader.
+		header := thriftStruct{
 			1: int32(0), 2: int32(len(page)), 3: int32(len(packed)),
 			5: thriftStruct{1: int32(w.rows), 2: encodingPlain, 3: encodingRLE, 4: encodingRLE},
 		}.appendTo(nil)
 		raw := int64(len(header) + len(page))
-		chunks = append(chunks, thriftStruct{2: w.offset, 3: thriftStruct{ // ColumnChunk with its ColumnMetaData
+		// This is a ColumnChunk with its ColumnMetaData.
+		chunks = append(chunks, thriftStruct{2: w.offset, 3: thriftStruct{
 			1: physicalTypes[c.kind], 2: []int32{encodingPlain, encodingRLE}, 3: []string{c.name}, 4: codecZstd,
 			5: int64(w.rows), 6: raw, 7: int64(len(header) + len(packed)), 9: w.offset,
 		}})
@@ -164,7 +166,7 @@ func (w *parquetWriter[Row]) endGroup() error {
 			return err
 		}
 	}
-	w.groups = append(w.groups, thriftStruct{1: chunks, 2: size, 3: int64(w.rows)}) // RowGroup
+	w.groups = append(w.groups, thriftStruct{1: chunks, 2: size, 3: int64(w.rows)}) // This is a RowGroup.
 	w.total += int64(w.rows)
 	w.rows = 0
 	w.bytes = 0
@@ -178,18 +180,20 @@ func (w *parquetWriter[Row]) Close() error {
 			return err
 		}
 	}
-	schema := []thriftStruct{{4: "row", 5: int32(len(w.columns))}} // SchemaElements: the root, then its children
+	// The schema is a list of SchemaElements: the root, then one child for each column.
+	schema := []thriftStruct{{4: "row", 5: int32(len(w.columns))}}
 	for _, c := range w.columns {
 		element := thriftStruct{1: physicalTypes[c.kind], 3: int32(0), 4: c.name, 10: nil}
 		if c.optional {
 			element[3] = int32(1)
 		}
-		if c.kind == reflect.String { // converted type UTF8, logical type STRING
+		if c.kind == reflect.String { // A string column has the converted type UTF8 and the logical type STRING.
 			element[6] = int32(0)
 			element[10] = thriftStruct{1: thriftStruct{}}
 		}
 		schema = append(schema, element)
 	}
-	footer := thriftStruct{1: int32(1), 2: schema, 3: w.total, 4: w.groups, 6: "brownout"}.appendTo(nil) // FileMetaData
+	// The footer is a FileMetaData.
+	footer := thriftStruct{1: int32(1), 2: schema, 3: w.total, 4: w.groups, 6: "brownout"}.appendTo(nil)
 	return w.write(append(binary.LittleEndian.AppendUint32(footer, uint32(len(footer))), parquetMagic...))
 }

@@ -16,7 +16,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A stackKey identifies the samples that a profile sums.
+// A stackKey identifies one entry of a profile. The times of all samples with the same key are summed.
 type stackKey struct{ node, phase, state, frames string }
 
 // States of a sampled thread.
@@ -126,7 +126,7 @@ func pprofProfile(w io.Writer, r Run, _ string) (int, error) {
 	return len(keys), errors.Join(err, zipped.Close())
 }
 
-// A profile is a Profile message that writes each string and function when it is first used.
+// A pprofBuilder builds pprof's Profile message. It adds each string and function when it is first used.
 type profile struct {
 	message
 	strings, functions map[string]uint64
@@ -143,7 +143,8 @@ func (p *profile) stringIndex(s string) uint64 {
 	return p.strings[s]
 }
 
-// location returns the id of a function's only location, which is also the function's id.
+// locationID returns the id of the named function's only location, which is also the function's id. It adds both to the
+// profile if necessary.
 func (p *profile) location(name string) uint64 {
 	if p.functions[name] == 0 {
 		id := uint64(len(p.functions) + 1)
@@ -154,7 +155,7 @@ func (p *profile) location(name string) uint64 {
 	return p.functions[name]
 }
 
-// A message is encoded protobuf.
+// A protoMessage is an encoded protobuf message.
 type message []byte
 
 func (m message) number(field, v uint64) message {

@@ -37,7 +37,7 @@ func TestFoldedStacks(t *testing.T) {
 	}
 }
 
-// decode returns the numbers and the nested messages of a protobuf message, by field.
+// decodeProto returns the varint fields and the length-delimited fields of a protobuf message, by field number.
 func decode(b []byte) (numbers map[uint64][]uint64, nested map[uint64][][]byte) {
 	numbers, nested = map[uint64][]uint64{}, map[uint64][][]byte{}
 	for len(b) > 0 {

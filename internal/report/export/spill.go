@@ -8,7 +8,8 @@ import (
 	"os"
 )
 
-// A spill regroups samples by series in a temporary file, so that memory use does not grow with the run.
+// A spillFile is a temporary file in which samples are regrouped by time series, so that memory use does not grow with
+// the length of the run.
 type spill struct {
 	file *os.File
 	size int64

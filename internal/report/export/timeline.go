@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// An activityIndex records which faults, load entries and actions were active at each time of a run.
+// An activityIndex records which faults, scheduled load changes and operator actions were active at each time of a run.
 type activityIndex struct {
 	times []int64  // ascending times at which the active set changes
 	ids   []string // the IDs that are active from the corresponding time on, space-separated
@@ -62,6 +62,7 @@ func newActivityIndex(res *run.Result) activityIndex {
 	return out
 }
 
+// activeAt returns the space-separated IDs of the faults, load changes and actions that were active at time t.
 func (a activityIndex) at(t int64) string {
 	if i := sort.Search(len(a.times), func(i int) bool { return a.times[i] > t }); i > 0 {
 		return a.ids[i-1]
@@ -69,7 +70,7 @@ func (a activityIndex) at(t int64) string {
 	return ""
 }
 
-// A loadRow is one second of a load entry.
+// A loadRow holds the request rates in one second of a scheduled load change (an entry of timeline.load).
 type loadRow struct {
 	Run       string  `parquet:"run" doc:"id of the run"`
 	Entry     string  `parquet:"entry" doc:"id of the load entry"`
