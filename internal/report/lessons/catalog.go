@@ -2,7 +2,7 @@ package lessons
 
 import "brownout/internal/run"
 
-// All lists the lessons in reading order.
+// All lists the lessons of `brownout learn`, in the order in which they should be read.
 var All = []Lesson{
 	{
 		Culprit: run.CulpritDisk, Title: "A slow disk",

@@ -5,33 +5,34 @@ import (
 	"slices"
 )
 
-// A Lesson explains one culprit.
+// A Lesson is a tutorial that explains one cause of slowness, such as a slow disk.
 type Lesson struct {
-	Culprit string `json:"culprit"` // the culprit's name in a diagnosis
+	Culprit string `json:"culprit"` // the name that a diagnosis gives to the cause
 	Title   string `json:"title"`
-	Inside  string `json:"inside"` // the mechanism inside a Raft store
-	Looks   string `json:"looks"`  // the symptoms
-	Tools   []Tool `json:"tools"`  // commands that reveal the culprit on a production system
+	Inside  string `json:"inside"` // how the cause slows down a Raft store
+	Looks   string `json:"looks"`  // the symptoms that an operator sees
+	Tools   []Tool `json:"tools"`  // commands that reveal the cause on a production system
 	Cure    string `json:"cure"`   // the remedy on a production system
-	Plays   []Play `json:"plays"`  // the lesson's scenarios; the one with a fault on the leader comes first
+	Plays   []Play `json:"plays"`  // the demonstration scenarios; the one with a fault on the leader comes first
 }
 
-// A Tool is a diagnostic command for a production system.
+// A Tool is a diagnostic command for a production system, with a description of what its output shows.
 type Tool struct {
 	Command string `json:"command"`
 	Shows   string `json:"shows"`
 }
 
-// A Play is one scenario that demonstrates a lesson's culprit, with the text that explains it.
+// A Play is one scenario that demonstrates the cause of slowness that a [Lesson] explains, with the text that
+// accompanies its run.
 type Play struct {
-	Name   string `json:"name"`   // scenario name without "lesson-"
+	Name   string `json:"name"`   // the scenario's name without the prefix "lesson-"
 	Breaks string `json:"breaks"` // description of the injected fault
 	So     string `json:"so"`     // description of the fault's effect
 	Fix    string `json:"fix"`    // description of the applied fix
 }
 
-// Get returns a lesson and one of its plays. name is a play's name, such as disk-follower, or a culprit, which selects
-// the first play of its lesson.
+// Get returns a lesson and one of its demonstration scenarios. name is either the name of such a scenario, such as
+// disk-follower, or a cause of slowness, such as disk, which selects the first scenario of its lesson.
 func Get(name string) (Lesson, Play, bool) {
 	for _, l := range All {
 		i := slices.IndexFunc(l.Plays, func(p Play) bool { return p.Name == name })
@@ -45,7 +46,7 @@ func Get(name string) (Lesson, Play, bool) {
 	return Lesson{}, Play{}, false
 }
 
-// Names returns the names of the plays of all lessons.
+// Names returns the names of the demonstration scenarios of all lessons.
 func Names() (names []string) {
 	for _, l := range All {
 		for _, p := range l.Plays {
@@ -55,5 +56,5 @@ func Names() (names []string) {
 	return names
 }
 
-// ScenarioPrefix is the prefix that turns a play's name into its scenario's.
+// ScenarioPrefix turns the name of a [Play] into the name of the built-in scenario that it runs.
 const ScenarioPrefix = "lesson-"

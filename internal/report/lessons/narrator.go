@@ -12,7 +12,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Story narrates a run as it happens: the fault, its effect and the fix, with the run's own latencies.
+// A Story prints a commentary on a tutorial run as it happens: the fault, its effect and the fix, with the latencies
+// that the run measures.
 type Story struct {
 	w    io.Writer
 	play Play
@@ -27,7 +28,7 @@ type Story struct {
 
 const lineWidth = 80
 
-// Tell prints the lesson's introduction and returns the narrator of a play.
+// Tell prints the introduction of the lesson l, and returns a [Story] that comments on the run of the scenario p.
 func Tell(w io.Writer, l Lesson, p Play) *Story {
 	s := &Story{w: w, play: p}
 	s.printSection(strings.ToUpper(l.Title), l.Inside)
@@ -49,7 +50,7 @@ func (s *Story) Pace(p50 time.Duration) {
 	}
 }
 
-// Event narrates an event of the run.
+// Event prints the commentary for an event of the run.
 func (s *Story) Event(e run.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -61,7 +61,7 @@ func diagnoses(res run.Result) []string {
 	return []string{"before the fix: " + slow, "after the fix: " + fixed}
 }
 
-// diagnosis returns the diagnosis of a phase: that of the slow period that overlaps the phase most.
+// phaseDiagnosis returns the diagnosis of the slow period that overlaps the given phase most.
 func diagnosis(res run.Result, phase string) string {
 	if res.Diagnosis.Answer == "" {
 		return "not diagnosed"
@@ -97,7 +97,7 @@ func wrap(text string, width int, indent string) string {
 	return b.String() + indent + line + "\n"
 }
 
-// Measurements returns the verdict, latencies and diagnoses of a lesson's run.
+// Measurements formats the verdict, latencies and diagnoses of a tutorial run as text.
 func Measurements(res run.Result) string {
 	text := fmt.Sprintf("%s: %s\n%s", res.Scenario, res.Verdict, formatTable(clientMetrics(res)))
 	for _, line := range diagnoses(res) {
