@@ -16,10 +16,11 @@ import (
 	"brownout/internal/analysis/trace"
 )
 
-// Batch is the number of request traces per part, about 3 MB. By default a collector rejects bodies above 20 MiB.
+// Batch is the number of request traces to send in one HTTP request, which makes a body of about 3 MB. By default a
+// collector rejects bodies above 20 MiB.
 const Batch = 500
 
-// Write writes parts of a trace as one document.
+// Write writes batches of traces as one JSON document.
 func Write(w io.Writer, parts iter.Seq[trace.OTLP]) error {
 	if _, err := io.WriteString(w, `{"resourceSpans":[`); err != nil {
 		return err
@@ -41,7 +42,8 @@ func Write(w io.Writer, parts iter.Seq[trace.OTLP]) error {
 	return err
 }
 
-// Send posts the parts of a trace to the collector at a URL, in order. Rejected spans are an error.
+// Send posts batches of traces, in order, to the collector at the URL to. It returns an error if the collector rejects
+// any span.
 func Send(ctx context.Context, progress io.Writer, to string, parts iter.Seq[trace.OTLP]) error {
 	var sent, refused int64
 	size := 0
@@ -99,8 +101,8 @@ func post(ctx context.Context, to string, body []byte) (refused int64, why strin
 	return refused, why, nil
 }
 
-// partialSuccess returns how many spans a successful response reports as rejected, and
-// its message, which may be a mere warning (opentelemetry-proto, ExportTracePartialSuccess).
+// parsePartialSuccess returns how many spans a successful response reports as rejected, and the response's message,
+// which may be only a warning. See ExportTracePartialSuccess in opentelemetry-proto.
 func partialSuccess(response []byte) (refused int64, why string) {
 	var a struct {
 		Partial struct {

@@ -16,7 +16,8 @@ import (
 	"brownout/internal/history"
 )
 
-// TestSendReportsRejectedSpans sends two parts of two spans each to collectors that accept all, some or none of them.
+// TestSendReportsRejectedSpans sends two batches of two spans each to collectors that accept all, some or none of the
+// spans.
 func TestSendReportsRejectedSpans(t *testing.T) {
 	story := &trace.Story{Op: history.Op{Kind: history.Put, Key: "k", Outcome: history.OK, Return: 9}, Node: "n1", Stages: []trace.Stage{{Name: "apply", Node: "n1", End: 9}}}
 	doc := trace.NewOTLP("r", time.Unix(1, 0), []*trace.Story{story})
