@@ -9,12 +9,12 @@ import (
 	"unicode/utf8"
 )
 
-// Sizes in px.
+// Sizes of a chart's elements, in pixels.
 const (
 	margin      = 12
 	lineHeight  = 15
 	fontSize    = 12
-	letterWidth = 6.8 // generous mean width of a letter, so that text fits in any sans-serif font
+	letterWidth = 6.8 // letterWidth overestimates the mean width of a letter, so that text fits in any sans-serif font.
 )
 
 // A layout is a chart with its text wrapped and its axes placed. From the top, it has the title, the plot, the
@@ -42,8 +42,8 @@ type legendEntry struct {
 
 func textWidth(s string) float64 { return letterWidth * float64(utf8.RuneCountInString(s)) }
 
-// wrap breaks text into at most limit lines that fit into width pixels. It ends with an ellipsis if more lines would be
-// needed.
+// wrapText breaks text into at most limit lines that fit into width pixels. The last line ends with an ellipsis if more
+// lines would be needed.
 func wrap(text string, width float64, limit int) (lines []string) {
 	n := max(int(width/letterWidth), 2)
 	for rest := []rune(strings.Join(strings.Fields(text), " ")); len(rest) > 0; {

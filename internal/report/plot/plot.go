@@ -3,21 +3,23 @@ package plot
 
 import "math"
 
-// Colours from Okabe and Ito's palette, which a run's report also uses.
+// Colours from Okabe and Ito's colour-blind-safe palette, which the HTML report of a run also uses.
 const Blue, Red, Green, Purple, Grey = "#0072b2", "#d55e00", "#009e73", "#b5568f", "#6b6b6b"
 
 var colours = []string{Blue, Red, Green, Purple, "#a87400", "#3d9bd1", Grey, "#8a5a2b", "#7a68c4"}
 
 // A Chart is a line chart. Its values are in the units that its axis labels name.
 type Chart struct {
-	Title          string
-	X, Y           string // axis labels
-	Lines          []Line
-	Zones          []Zone
-	Limits         []float64 // y values of dashed lines
-	Names          []string  // categories of a non-numeric x axis: points are at 1, 2, ... and not joined
-	WholeX, WholeY bool      // whether only whole numbers make sense as ticks of an axis
-	Width          float64   // width in px; 0 means 720, which is 1.5 columns of a paper at 96 px per inch
+	Title  string
+	X, Y   string // axis labels
+	Lines  []Line
+	Zones  []Zone
+	Limits []float64 // y values at which dashed horizontal lines are drawn
+	// Names holds the categories of a non-numeric x axis. The points are then at x = 1, 2, ..., and by default no line
+	// joins them.
+	Names          []string
+	WholeX, WholeY bool    // whether the x or y axis gets ticks only at whole numbers
+	Width          float64 // width in px; 0 means 720, which is 1.5 columns of a paper at 96 px per inch
 }
 
 // A Line is a named series of points.
@@ -29,10 +31,10 @@ type Line struct {
 	Joined bool // whether a line joins the points although the x axis has categories
 }
 
-// A Mark is the shape of a point.
+// A Mark is the shape that is drawn at each point of a line.
 type Mark int
 
-// Marks.
+// The shapes that a point can have.
 const (
 	Dot Mark = iota
 	Square
@@ -56,8 +58,8 @@ func (m Mark) draw(surface canvas, x, y float64, colour string) {
 // A Point is a value with a confidence interval for Y, from Low to High. Both are 0 if there is no interval.
 type Point struct{ X, Y, Low, High float64 }
 
-// A Zone is a shaded area to the right of the threshold X, or to its left if UpTo is set. Low and High bound the
-// threshold.
+// A Zone is a shaded area to the right of the threshold X, or to its left if [Zone.UpTo] is set. Low and High are the
+// lower and upper bound of the threshold.
 type Zone struct {
 	X, Low, High float64
 	Text         string
@@ -81,7 +83,8 @@ func (a axis) position(v float64) float64 {
 	return a.from + (a.to-a.from)*min(1, max(0, (v-a.min)/(a.max-a.min)))
 }
 
-// newAxis covers all values, on a logarithmic scale if they differ by more than a factor of five.
+// newAxis returns an axis that covers all values. Its scale is logarithmic if the values are positive and differ by
+// more than a factor of five.
 func newAxis(values []float64, from, to float64) axis {
 	a := axis{min: math.Inf(1), max: math.Inf(-1), from: from, to: to}
 	for _, v := range values {
