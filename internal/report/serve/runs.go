@@ -16,7 +16,7 @@ import (
 )
 
 // A runIndex reads the runs of one directory and caches their summaries. It reads nothing outside the directory: a
-// symbolic link that leads out is listed but not followed.
+// symbolic link that points outside is listed but not followed.
 type runIndex struct {
 	root   *os.Root
 	scanMu sync.Mutex // held while the directory is scanned
@@ -87,7 +87,7 @@ func (r *runIndex) summary(e fs.DirEntry, now time.Time) *html.Summary {
 		if _, err := r.root.Stat(name); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		} else if err != nil {
-			to, _ := r.root.Readlink(name) // On an error, the message only lacks the link's target.
+			to, _ := r.root.Readlink(name) // If Readlink fails, the message only lacks the link's target.
 			return &html.Summary{Run: name, Verdict: html.Elsewhere, Headline: fmt.Sprintf("This is a link to %s, "+
 				"outside this directory. Run brownout serve on the directory that contains it.", to), Lacks: []string{}}
 		}

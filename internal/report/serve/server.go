@@ -28,12 +28,13 @@ import (
 // A Site serves the runs of one directory.
 type Site struct {
 	runs     runIndex
-	hostName string        // host part of the listen address; may be empty
-	loopback bool          // whether the site listens only on a loopback address
-	busy     chan struct{} // semaphore that allows one page or overlay at a time to be built from whole histories
+	hostName string // host part of the listen address; may be empty
+	loopback bool   // whether the site listens only on a loopback address
+	// buildSlot is a semaphore that allows only one report or overlay at a time to be built from whole histories.
+	busy chan struct{}
 }
 
-// New opens the directory. address is the listen address, which determines the accepted Host headers.
+// New returns a site for the runs in folder. address is the listen address, which determines the accepted Host headers.
 func New(folder, address string) (*Site, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -68,7 +69,7 @@ func (s *Site) Serve(ctx context.Context, l net.Listener) error {
 		ErrorLog:    log.New(os.Stderr, "brownout: ", 0),
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	// Fill the cache before the first request, which will report any error itself.
+	// Fill the cache before the first request. Errors are ignored here, because that request reports them.
 	go func() { _, _ = s.runs.summaries(time.Now()) }()
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
@@ -161,7 +162,8 @@ func (s *Site) serveOverlay(w http.ResponseWriter, r *http.Request) {
 	serveJSON(w, r, map[string]any{"charts": charts, "lacks": append([]string{}, lacks...)})
 }
 
-// acquireBusy waits for the s.busy semaphore and reports whether it got it. It gives up when ctx is done.
+// acquireBuildSlot waits for the s.buildSlot semaphore and reports whether it was acquired. It gives up when ctx is
+// done.
 func (s *Site) acquireBusy(ctx context.Context) bool {
 	select {
 	case s.busy <- struct{}{}:

@@ -167,7 +167,7 @@ func TestAcceptedHostsAndMethods(t *testing.T) {
 	}{
 		{"127.0.0.1:7777", "GET", "127.0.0.1:7777", 200},
 		{"127.0.0.1:7777", "HEAD", "localhost:7777", 200},
-		{"127.0.0.1:7777", "GET", "[::1]:8080", 200}, // forwarded from another port
+		{"127.0.0.1:7777", "GET", "[::1]:8080", 200}, // a request that was forwarded from another port
 		{"127.0.0.1:7777", "GET", "example.com", 421},
 		{"127.0.0.1:7777", "GET", "127.0.0.1.example.com:7777", 421},
 		{"127.0.0.1:7777", "GET", "192.0.2.7:7777", 421},
