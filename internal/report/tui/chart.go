@@ -11,8 +11,8 @@ var blockRunes = []rune(" ▁▂▃▄▅▆▇█")
 // noValue marks a chart column that has no value.
 var noValue = math.NaN()
 
-// barChart draws one column for each value from 0 to 1, and returns the chart's rows lines from top to bottom. Unless
-// level is [noValue], a chart of several rows has a dotted line at that height in the empty cells.
+// barChart draws one vertical bar for each of values, which range from 0 to 1. It returns rows lines of text, from top
+// to bottom. Unless level is [noValue], a chart of several rows has a dotted line at that height in the empty cells.
 func barChart(values []float64, rows int, level float64) []string {
 	const steps = 8
 	mark := -1
@@ -26,7 +26,7 @@ func barChart(values []float64, rows int, level float64) []string {
 		for _, v := range values {
 			filled := 0
 			if !math.IsNaN(v) {
-				// at least one step, so that every measured value is visible
+				// Fill at least one step, so that every measured value is visible.
 				totalSteps := max(1, int(math.Round(v*float64(rows*steps))))
 				filled = min(max(totalSteps-floor*steps, 0), steps)
 			}

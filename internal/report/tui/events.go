@@ -40,7 +40,8 @@ func Line(e run.Event) string {
 		if len(e.Nodes) > 0 {
 			return fmt.Sprintf("  %s %s  moved with the role to %s", e.Fault, e.Kind, nodes)
 		}
-		// Report only the lowest and highest intensity, because a sine profile has forty levels.
+		// Report only the lowest and highest intensity, because a fault whose intensity follows a sine wave passes
+		// through forty levels.
 		if v := eventData[run.ChangeData](e).Severity; v != nil && (*v == 0 || *v == 1) {
 			return fmt.Sprintf("  %s %s  at %.0f%% intensity", e.Fault, e.Kind, *v*100)
 		}
@@ -119,7 +120,7 @@ func BriefLine(e run.Event) string {
 	case run.RoleMoved, run.CheckRan:
 		return ""
 	case run.LeaderChanged:
-		if e.T <= 0 { // the note about the cluster's start already names the first leader
+		if e.T <= 0 { // The note about the cluster's start already names the first leader.
 			return ""
 		}
 	case run.Note:

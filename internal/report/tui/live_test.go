@@ -45,7 +45,8 @@ func quickstartPlan() *plan.Plan {
 }
 
 // simulateRun returns a model that has received the events, load progress and samples of a run of p up to the time
-// until. p must resemble quickstartPlan: the first fault has no client impact, and the second delays every write.
+// until. p must resemble the result of quickstartPlan: the first fault has no client impact, and the second delays
+// every write.
 func simulateRun(p *plan.Plan, until time.Duration) *Model {
 	m := New(p, "")
 	event := func(e run.Event) {

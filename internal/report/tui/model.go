@@ -13,8 +13,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// A Model is the current state of a run. It is safe for concurrent use, and blocks a caller for at most the time to
-// render one screen.
+// A Model holds the current state of a run for the live terminal view. It is safe for concurrent use, and blocks a
+// caller for at most the time to render one screen.
 type Model struct {
 	mu    sync.Mutex
 	title string
@@ -61,7 +61,7 @@ const (
 // A loadPoint holds the load's p99 latency and throughput over one second.
 type loadPoint struct {
 	at     time.Duration
-	p99    float64 // ns
+	p99    float64 // the p99 latency in ns
 	okPerS float64
 }
 
@@ -119,7 +119,7 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	}
 	switch e.Type {
 	case run.PhaseStarted:
-		// recovery may start late, because it waits for the last fault to heal
+		// The recovery phase may start late, because it waits for the last fault to heal.
 		if n := len(m.plan.Phases); n > 1 && e.Phase == "recovery" {
 			planned := m.plan.Phases[n-1].Start
 			m.plan = m.plan.PutOff(planned, max(time.Duration(e.T)-planned, 0))

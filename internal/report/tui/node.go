@@ -17,9 +17,10 @@ type node struct {
 	gcPauses, retransmits        counterRate
 	fsyncs                       meanLatency
 	memory                       float64
-	position                     map[string]float64 // replication position, keyed by a metric name from positionMetrics
-	delayTo                      map[string]linkDelay
-	baseline                     map[string]float64 // values at the end of the baseline phase, keyed by column title
+	// the node's replication position, keyed by a metric name from positionMetrics
+	position map[string]float64
+	delayTo  map[string]linkDelay
+	baseline map[string]float64 // values at the end of the baseline phase, keyed by column title
 }
 
 func newNode(name string) *node {
@@ -48,7 +49,8 @@ type counterRate struct {
 
 func (r *counterRate) add(t int64, v float64) {
 	switch d := t - r.lastTime; {
-	case r.lastTime == 0 || v < r.lastValue: // first sample, or the counter was reset by a restart of the process
+	case r.lastTime == 0 || v < r.lastValue:
+		// This is the first sample, or a restart of the process has reset the counter.
 		r.lastTime = t
 		r.lastValue = v
 	case d >= minRateWindow:
@@ -188,7 +190,7 @@ func timeShare(counter func(*node) *counterRate) func(*Model, *node) (float64, b
 
 func formatPercent(v float64) string { return fmt.Sprintf("%.0f%%", v*100) }
 
-// rttLost is the round-trip time that stands for a link on which no packets arrive.
+// rttLost is the special round-trip time of a link on which no packets arrive.
 const rttLost = -1
 
 func formatDuration(ns float64) string {

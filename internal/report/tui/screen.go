@@ -24,7 +24,7 @@ const (
 	minHeight = 15
 )
 
-// Text styles. A style never conveys information that the text does not.
+// Text styles. They only add emphasis: the screen must convey the same information without them.
 var (
 	plain        = lipgloss.NewStyle()
 	bold         = plain.Bold(true)
@@ -61,7 +61,7 @@ func (r *row) addGlyphs(s lipgloss.Style, text string) *row {
 	return r
 }
 
-// cell appends text, truncated or padded to the given width.
+// addCell appends text, truncated or padded to the given width.
 func (r *row) cell(s lipgloss.Style, text string, width int) *row {
 	left := max(r.remaining-width, 0)
 	r.remaining -= left
@@ -185,7 +185,8 @@ type layout struct {
 // layout divides the lines of a screen among its parts, the most important parts first.
 func (m *Model) layout(height int) layout {
 	l := layout{chart: 1, activeFaults: 2}
-	left := height - 7 - l.activeFaults // 7 fixed lines: title, phases, time, two charts, operation counts, keys
+	// Seven lines are fixed: the title, the phases, the time, two charts, the operation counts and the key hints.
+	left := height - 7 - l.activeFaults
 	l.nodes = min(len(m.nodes), left-1)
 	left -= l.nodes + 1
 	l.faultBands = min(len(m.faults), left)
@@ -334,7 +335,7 @@ func (m *Model) loadMetrics() (p99, p99Ratio, perS, rateRatio string) {
 	latest := m.points[len(m.points)-1]
 	p99 = quantity.Time(int64(latest.p99))
 	perS = fmt.Sprintf("%.0f op/s", latest.okPerS)
-	if latest.p99 == 0 && latest.okPerS > 0 { // a load tool that prints only means
+	if latest.p99 == 0 && latest.okPerS > 0 { // Some load tools print only mean latencies, so there is no p99.
 		p99 = "-"
 	}
 	if m.baseline != nil {
@@ -357,7 +358,7 @@ func (m *Model) drawCharts(s *canvas, lines int) {
 	from := 0
 	for _, p := range m.points {
 		to := m.columnAt(s, p.at)
-		for i := min(from, to); i <= to; i++ { // keep the worst value in each column
+		for i := min(from, to); i <= to; i++ { // Keep the worst value in each column.
 			p99[i] = max(p.p99, zeroIfNaN(p99[i]))
 			rate[i] = min(p.okPerS, rate[i])
 			if math.IsNaN(rate[i]) {
