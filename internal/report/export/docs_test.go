@@ -13,7 +13,7 @@ import (
 	"brownout/internal/dev/doctest"
 )
 
-const dataPage = "../../../docs/reference/files.md"
+const filesDocPath = "../../../docs/reference/files.md"
 
 // documentedTables lists all tables with their descriptions in docs/reference/files.md.
 var documentedTables = []struct {
@@ -33,11 +33,11 @@ var documentedTables = []struct {
 	{"resources", "A row for each resource limit and link delay of the baseline.", reflect.TypeFor[resourceRow]()},
 }
 
-func TestGeneratedTables(t *testing.T) {
+func TestGeneratedDocsDescribeEveryExportedTableColumn(t *testing.T) {
 	var b strings.Builder
 	for _, table := range documentedTables {
 		fmt.Fprintf(&b, "\n### %s\n\n%s\n\n", table.name, table.doc)
-		for i, name := range columns(table.row) {
+		for i, name := range columnNames(table.row) {
 			field := table.row.Field(i)
 			if field.Type.Kind() == reflect.Pointer {
 				name += "?"
@@ -47,7 +47,7 @@ func TestGeneratedTables(t *testing.T) {
 			}
 		}
 	}
-	doctest.Generated(t, dataPage, "tables", b.String())
+	doctest.Generated(t, filesDocPath, "tables", b.String())
 }
 
 var codeBlockPattern = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
@@ -77,12 +77,12 @@ var (
 	}
 )
 
-// TestExternalDocsExamplesWork runs each example of docs/reference/files.md whose interpreter is installed.
-func TestExternalDocsExamplesWork(t *testing.T) {
+// TestExternalDocsExamplesCanReadExportedTables runs each example of docs/reference/files.md whose interpreter is installed.
+func TestExternalDocsExamplesCanReadExportedTables(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts other programs")
 	}
-	page, err := os.ReadFile(dataPage)
+	page, err := os.ReadFile(filesDocPath)
 	if err != nil {
 		t.Fatal(err)
 	}

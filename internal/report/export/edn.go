@@ -26,7 +26,7 @@ type ednEvent struct {
 }
 
 // writeEDNHistory writes a run's history with [writeEDN], and returns the number of operations.
-func ednHistory(w io.Writer, r Run, _ string) (int, error) {
+func writeEDNHistory(w io.Writer, r Run, _ string) (int, error) {
 	return writeEDN(w, func(visit func(*history.Op) error) error { return eachOp(r.Files, visit) })
 }
 

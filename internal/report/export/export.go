@@ -109,20 +109,20 @@ type tableSet struct {
 
 func (t *tableSet) create(folder string, format Format) error {
 	return errors.Join(
-		create(t, &t.runs, folder, "runs", format),
-		create(t, &t.operations, folder, "operations", format),
-		create(t, &t.stages, folder, "stages", format),
-		create(t, &t.telemetry, folder, "telemetry", format),
-		create(t, &t.events, folder, "events", format),
-		create(t, &t.faults, folder, "faults", format),
-		create(t, &t.load, folder, "load", format),
-		create(t, &t.actions, folder, "actions", format),
-		create(t, &t.resources, folder, "resources", format),
+		createTable(t, &t.runs, folder, "runs", format),
+		createTable(t, &t.operations, folder, "operations", format),
+		createTable(t, &t.stages, folder, "stages", format),
+		createTable(t, &t.telemetry, folder, "telemetry", format),
+		createTable(t, &t.events, folder, "events", format),
+		createTable(t, &t.faults, folder, "faults", format),
+		createTable(t, &t.load, folder, "load", format),
+		createTable(t, &t.actions, folder, "actions", format),
+		createTable(t, &t.resources, folder, "resources", format),
 	)
 }
 
 // createTable creates the named table, stores it in *to, and adds it to the files of t.
-func create[Row any](t *tableSet, to **table[Row], folder, name string, format Format) error {
+func createTable[Row any](t *tableSet, to **table[Row], folder, name string, format Format) error {
 	made, err := newTable[Row](folder, name, format, reflect.TypeFor[Row]())
 	if err != nil {
 		return err

@@ -21,8 +21,8 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// zeroMonotonic is the host's monotonic clock at the run's time 0, in nanoseconds.
-const zeroMonotonic = int64(5e12)
+// runStartMonotonicNS is the host's monotonic clock at the run's time 0, in nanoseconds.
+const runStartMonotonicNS = int64(5e12)
 
 // recordedRun returns a run of three operations. Only the first operation has a trace record, which is on the leader.
 func recordedRun(t *testing.T) Run {
@@ -34,7 +34,7 @@ func recordedRun(t *testing.T) Run {
 	request := stagefile.Record{Kind: stagefile.Request, A: stagefile.Hash("k1", "v7~~~~~~"), B: 42}
 	for i, us := range []int64{100, 110, 120, 190, 0, 0, 800, 820, 850} {
 		if us > 0 {
-			request.T[i] = zeroMonotonic + us*1000
+			request.T[i] = runStartMonotonicNS + us*1000
 		}
 	}
 	files := fstest.MapFS{
@@ -43,7 +43,7 @@ func recordedRun(t *testing.T) Run {
 		run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"phase","phase":"baseline"}
 {"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d,"zero_time":"2026-01-02T03:04:05.25Z"}}
 {"t_ns":1500000,"type":"fault.fired","fault":"f1","kind":"disk.delay","nodes":["n1"],"requested":{"add_ns":20}}
-`, zeroMonotonic)},
+`, runStartMonotonicNS)},
 		run.HistoryFile: {Data: []byte(`{"op":7,"client":1,"key":"k1","kind":"put","value":"v7","outcome":"ok","due_ns":0,"call_ns":50000,"return_ns":1000000,"node":"n1"}
 {"op":8,"client":1,"key":"k1","kind":"get","result":"v7","outcome":"ok","due_ns":2000000,"call_ns":2005000,"return_ns":2200000,"node":"n1"}
 {"op":9,"client":1,"key":"k2","kind":"get","result":null,"outcome":"ok","due_ns":9000000,"call_ns":9005000,"return_ns":9200000,"node":"n1","phase":"final"}
@@ -145,7 +145,7 @@ func TestParquetTablesMatchRecordedRun(t *testing.T) {
 	}
 }
 
-func TestCSV(t *testing.T) {
+func TestCSVExportWritesHeaderAndOperationRows(t *testing.T) {
 	dir := t.TempDir()
 	r := recordedRun(t)
 	if _, err := Write(dir, CSV, runsOf(r)); err != nil {
@@ -195,7 +195,7 @@ func TestFailedExportKeepsOldTables(t *testing.T) {
 	}
 }
 
-func TestOpenMetrics(t *testing.T) {
+func TestOpenMetricsExportContainsTelemetryAndFaultPeriods(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := Write(dir, OpenMetrics, runsOf(recordedRun(t))); err != nil {
 		t.Fatal(err)

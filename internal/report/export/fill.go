@@ -14,15 +14,15 @@ import (
 )
 
 func (t *tableSet) addPhases(r Run) error {
-	rows, err := phasesOf(&r.Result)
+	rows, err := phaseRows(&r.Result)
 	for _, row := range rows {
 		err = errors.Join(err, t.runs.add(row))
 	}
 	return err
 }
 
-// phasesOf returns a run's rows of the runs table, one for each phase.
-func phasesOf(res *run.Result) (rows []runRow, err error) {
+// phaseRows returns a run's rows of the runs table, one for each phase.
+func phaseRows(res *run.Result) (rows []runRow, err error) {
 	config, err := jsonObject(res.Target.Config)
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (t *tableSet) addOperations(r Run) error {
 			Run: r.Result.Run, Op: o.ID, Client: int64(o.Client), Node: o.Node, Kind: string(o.Kind), Key: o.Key,
 			Value: o.Value, Expect: o.Expect, Result: o.Result, Swapped: o.Swapped, Outcome: string(o.Outcome),
 			Due: o.Due, Call: o.Call, Return: o.Return, Response: o.Return - o.Due,
-			Phase: cmp.Or(o.Phase, phaseAt(r.Result.Phases, o.Due)), Faults: active.at(o.Due), Error: o.Error,
+			Phase: cmp.Or(o.Phase, phaseAt(r.Result.Phases, o.Due)), Faults: active.activeAt(o.Due), Error: o.Error,
 			Sends: sends, FirstAnswer: o.FirstAnswer(),
 		})
 	})

@@ -31,7 +31,7 @@ func MarkedRuns(folder string, format Format, extra []Column, runs []Marked) (Ta
 		return Table{}, err
 	}
 	own := reflect.TypeFor[runRow]()
-	used := columns(own)
+	used := columnNames(own)
 	var fields []reflect.StructField
 	for i, c := range extra {
 		name := c.Name
@@ -50,7 +50,7 @@ func MarkedRuns(folder string, format Format, extra []Column, runs []Marked) (Ta
 		return Table{}, err
 	}
 	for _, r := range runs {
-		rows, rowsErr := phasesOf(&r.Result)
+		rows, rowsErr := phaseRows(&r.Result)
 		err = errors.Join(err, rowsErr)
 		for _, phase := range rows {
 			row := reflect.New(shape).Elem()

@@ -11,10 +11,10 @@ import (
 	"brownout/internal/run"
 )
 
-func TestMarkedRuns(t *testing.T) {
-	dose := 20e6
+func TestRunsTableCanBeWrittenWithExtraLeadingColumns(t *testing.T) {
+	addedDelay := 20e6
 	runs := []Marked{
-		{run.Result{Run: "a", Phases: []run.Phase{{Name: "baseline"}, {Name: "fault"}}}, []any{&dose, "leader", int64(3)}},
+		{run.Result{Run: "a", Phases: []run.Phase{{Name: "baseline"}, {Name: "fault"}}}, []any{&addedDelay, "leader", int64(3)}},
 		{run.Result{Run: "b", Phases: []run.Phase{{Name: "baseline"}}}, []any{(*float64)(nil), "", int64(5)}},
 	}
 	more := []Column{{"add_ns", (*float64)(nil)}, {"on", ""}, {"nodes", int64(0)}}
@@ -41,7 +41,7 @@ func TestMarkedRuns(t *testing.T) {
 		Run   string   `parquet:"run"`
 	}
 	rows, err := parquet.ReadFile[row](filepath.Join(dir, "runs.parquet"))
-	if err != nil || len(rows) != 3 || rows[1].Add == nil || *rows[1].Add != dose || rows[1].On != "leader" ||
+	if err != nil || len(rows) != 3 || rows[1].Add == nil || *rows[1].Add != addedDelay || rows[1].On != "leader" ||
 		rows[2].Add != nil || rows[2].Nodes != 5 || rows[2].Run != "b" {
 		t.Errorf("%+v, %v", rows, err)
 	}

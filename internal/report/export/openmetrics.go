@@ -19,7 +19,7 @@ import (
 )
 
 // A metricFamily is an OpenMetrics metric family: a metric and its time series, keyed by their labels.
-type family struct {
+type metricFamily struct {
 	run.Metric
 	series map[string]*timeSeries
 }
@@ -37,7 +37,7 @@ func writeOpenMetrics(w io.Writer, r Run, dir string) (n int, err error) {
 		return 0, err
 	}
 	zero = zero.Truncate(time.Millisecond)
-	points, err := newSpill(dir)
+	points, err := newSpillFile(dir)
 	if err != nil {
 		return 0, err
 	}
@@ -47,7 +47,7 @@ func writeOpenMetrics(w io.Writer, r Run, dir string) (n int, err error) {
 		return 0, err
 	}
 	out := bufio.NewWriter(w)
-	id := label("run", r.Result.Run)
+	id := formatLabel("run", r.Result.Run)
 	var b []byte
 	line := func(name, labels string, p point) {
 		at := zero.Add(time.Duration(p.at)).UnixMilli()
@@ -72,7 +72,7 @@ func writeOpenMetrics(w io.Writer, r Run, dir string) (n int, err error) {
 		}
 		for _, labels := range slices.Sorted(maps.Keys(f.series)) {
 			last := int64(math.MinInt64)
-			points.each(f.series[labels], func(p point) {
+			points.forEachPoint(f.series[labels], func(p point) {
 				if p.at/1e6 > last { // Prometheus accepts at most one sample per millisecond, in ascending order.
 					line(sample, labels, p)
 					last = p.at / 1e6
@@ -85,7 +85,7 @@ func writeOpenMetrics(w io.Writer, r Run, dir string) (n int, err error) {
 		if f.Provider == "" {
 			continue // The fault never fired.
 		}
-		labels := label("fault", f.ID) + "," + label("kind", f.Kind)
+		labels := formatLabel("fault", f.ID) + "," + formatLabel("kind", f.Kind)
 		line("brownout_fault", labels, point{f.Start, 1})
 		if f.End > f.Start {
 			line("brownout_fault", labels, point{f.End, 0})
@@ -95,11 +95,11 @@ func writeOpenMetrics(w io.Writer, r Run, dir string) (n int, err error) {
 	return n, out.Flush()
 }
 
-func label(name, value string) string { return name + `="` + escape.OpenMetrics(value) + `"` }
+func formatLabel(name, value string) string { return name + `="` + escape.OpenMetrics(value) + `"` }
 
 // readFamilies reads a run's telemetry and returns its metric families by name. The samples are stored in points.
-func readFamilies(fsys fs.FS, points *spill) (map[string]*family, error) {
-	all := map[string]*family{}
+func readFamilies(fsys fs.FS, points *spillFile) (map[string]*metricFamily, error) {
+	all := map[string]*metricFamily{}
 	known := map[run.Series]*timeSeries{}
 	err := eachTelemetryValue(fsys, func(v run.Value) {
 		id := run.Series{Node: v.Node, Source: v.Source, Name: v.Name}
@@ -109,7 +109,7 @@ func readFamilies(fsys fs.FS, points *spill) (map[string]*family, error) {
 			name := escape.MetricName("brownout_" + v.Source + "_" + metric)
 			if all[name] == nil {
 				m, _ := run.MetricNamed(v.Source, v.Name)
-				all[name] = &family{m, map[string]*timeSeries{}}
+				all[name] = &metricFamily{m, map[string]*timeSeries{}}
 			}
 			s = cmp.Or(all[name].series[labels], &timeSeries{})
 			known[id] = s
@@ -123,7 +123,7 @@ func readFamilies(fsys fs.FS, points *spill) (map[string]*family, error) {
 // metricAndLabels returns the metric name and the labels of a series. A scraped label named node or run gets the prefix
 // exported_, as in Prometheus.
 func metricAndLabels(id run.Series) (metric, labels string) {
-	labels = label("node", id.Node)
+	labels = formatLabel("node", id.Node)
 	metric, scraped, ok := run.ParseSeries(id.Name)
 	if !ok {
 		return id.Name, labels
@@ -133,7 +133,7 @@ func metricAndLabels(id run.Series) (metric, labels string) {
 		if name == "node" || name == "run" {
 			name = "exported_" + name
 		}
-		labels += "," + label(escape.MetricName(name), value)
+		labels += "," + formatLabel(escape.MetricName(name), value)
 	}
 	return metric, labels
 }

@@ -15,9 +15,9 @@ import (
 // numbers and enumerations are those of parquet.thrift in apache/parquet-format.
 
 const (
-	parquetMagic = "PAR1"
-	groupRows    = 1 << 17 // A row group ends at this many rows.
-	groupBytes   = 8 << 20 // A row group also ends at this many bytes, because it is held in memory.
+	parquetMagic  = "PAR1"
+	maxGroupRows  = 1 << 17 // A row group ends at this many rows.
+	maxGroupBytes = 8 << 20 // A row group also ends at this many bytes, because it is held in memory.
 
 	encodingPlain, encodingRLE int32 = 0, 3
 	codecZstd                  int32 = 6
@@ -48,14 +48,14 @@ type parquetColumn struct {
 	kind     reflect.Kind
 	optional bool // whether the field is a pointer; nil is written as null
 
-	defined, bools bitmap
-	values         []byte
+	isNonNull, bools bitmap
+	values           []byte
 }
 
 // add appends a value and returns about how many bytes it takes.
 func (c *parquetColumn) add(v reflect.Value) int {
 	if c.optional {
-		c.defined.add(!v.IsNil())
+		c.isNonNull.add(!v.IsNil())
 		if v.IsNil() {
 			return 0
 		}
@@ -78,11 +78,11 @@ func (c *parquetColumn) add(v reflect.Value) int {
 // takePage returns the column's page, uncompressed, and empties the column.
 func (c *parquetColumn) takePage() (page []byte) {
 	if c.optional { // The page starts with the definition levels: their length, then one bit-packed run.
-		levels := append(binary.AppendUvarint(nil, uint64(len(c.defined.bytes))<<1|1), c.defined.bytes...)
+		levels := append(binary.AppendUvarint(nil, uint64(len(c.isNonNull.bytes))<<1|1), c.isNonNull.bytes...)
 		page = append(binary.LittleEndian.AppendUint32(nil, uint32(len(levels))), levels...)
 	}
 	page = append(append(page, c.bools.bytes...), c.values...)
-	c.defined = bitmap{}
+	c.isNonNull = bitmap{}
 	c.bools = bitmap{}
 	c.values = c.values[:0]
 	return page
@@ -94,19 +94,19 @@ type parquetWriter[Row any] struct {
 	zstd    *zstd.Encoder
 	columns []parquetColumn
 
-	rows, bytes int   // size of the current row group
-	total       int64 // rows in finished groups
-	offset      int64 // bytes written
-	groups      []thriftStruct
+	rows, bytes  int   // size of the current row group
+	finishedRows int64 // rows in finished groups
+	offset       int64 // bytes written
+	groups       []thriftStruct
 }
 
-func newParquet[Row any](out io.Writer, row reflect.Type) (*parquetWriter[Row], error) {
+func newParquetWriter[Row any](out io.Writer, row reflect.Type) (*parquetWriter[Row], error) {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true))
 	if err != nil {
 		return nil, err
 	}
 	w := &parquetWriter[Row]{out: out, zstd: enc}
-	for i, name := range columns(row) {
+	for i, name := range columnNames(row) {
 		t := row.Field(i).Type
 		c := parquetColumn{name: name, kind: t.Kind()}
 		if c.kind == reflect.Pointer {
@@ -134,8 +134,8 @@ func (w *parquetWriter[Row]) Write(rows []Row) (int, error) {
 			w.bytes += w.columns[i].add(row.Field(i))
 		}
 		w.rows++
-		if w.rows == groupRows || w.bytes >= groupBytes {
-			if err := w.endGroup(); err != nil {
+		if w.rows == maxGroupRows || w.bytes >= maxGroupBytes {
+			if err := w.flushRowGroup(); err != nil {
 				return n, err
 			}
 		}
@@ -143,7 +143,7 @@ func (w *parquetWriter[Row]) Write(rows []Row) (int, error) {
 	return len(rows), nil
 }
 
-func (w *parquetWriter[Row]) endGroup() error {
+func (w *parquetWriter[Row]) flushRowGroup() error {
 	var chunks []thriftStruct
 	var size int64
 	for i := range w.columns {
@@ -167,7 +167,7 @@ func (w *parquetWriter[Row]) endGroup() error {
 		}
 	}
 	w.groups = append(w.groups, thriftStruct{1: chunks, 2: size, 3: int64(w.rows)}) // This is a RowGroup.
-	w.total += int64(w.rows)
+	w.finishedRows += int64(w.rows)
 	w.rows = 0
 	w.bytes = 0
 	return nil
@@ -176,7 +176,7 @@ func (w *parquetWriter[Row]) endGroup() error {
 // Close writes the last row group and the footer.
 func (w *parquetWriter[Row]) Close() error {
 	if w.rows > 0 {
-		if err := w.endGroup(); err != nil {
+		if err := w.flushRowGroup(); err != nil {
 			return err
 		}
 	}
@@ -194,6 +194,6 @@ func (w *parquetWriter[Row]) Close() error {
 		schema = append(schema, element)
 	}
 	// The footer is a FileMetaData.
-	footer := thriftStruct{1: int32(1), 2: schema, 3: w.total, 4: w.groups, 6: "brownout"}.appendTo(nil)
+	footer := thriftStruct{1: int32(1), 2: schema, 3: w.finishedRows, 4: w.groups, 6: "brownout"}.appendTo(nil)
 	return w.write(append(binary.LittleEndian.AppendUint32(footer, uint32(len(footer))), parquetMagic...))
 }

@@ -23,7 +23,7 @@ func TestParquetRoundTrip(t *testing.T) {
 		Never  *int64   `parquet:"never"`
 	}
 	r := rand.New(rand.NewPCG(1, 2))
-	for _, n := range []int{0, 1, 8, 9, 1000, groupRows + 1} {
+	for _, n := range []int{0, 1, 8, 9, 1000, maxGroupRows + 1} {
 		want := make([]row, n)
 		for i := range want {
 			want[i] = row{Text: strings.Repeat("é", r.IntN(4)), Number: int64(r.Uint64()), Yes: r.IntN(2) == 0}
@@ -33,7 +33,7 @@ func TestParquetRoundTrip(t *testing.T) {
 			}
 		}
 		var file bytes.Buffer
-		w, err := newParquet[row](&file, reflect.TypeFor[row]())
+		w, err := newParquetWriter[row](&file, reflect.TypeFor[row]())
 		if err == nil {
 			_, err = w.Write(want)
 		}

@@ -58,8 +58,8 @@ func sumStacks(r Run) (map[stackKey]int64, []stackKey, error) {
 	}), nil
 }
 
-// foldedStacks writes one line for each stack: the root frames NODE;PHASE;STATE, the stack, and its time in ns.
-func foldedStacks(w io.Writer, r Run, _ string) (int, error) {
+// writeFoldedStacks writes one line for each stack: the root frames NODE;PHASE;STATE, the stack, and its time in ns.
+func writeFoldedStacks(w io.Writer, r Run, _ string) (int, error) {
 	sums, keys, err := sumStacks(r)
 	for _, k := range keys {
 		stack := escape.Line(strings.Join([]string{k.node, k.phase, k.state, k.frames}, ";"))
@@ -83,85 +83,85 @@ const (
 	profileDefaultType = 14
 )
 
-// pprofProfile writes a profile with the sample types cpu and off_cpu, and the labels node, phase and kind.
-func pprofProfile(w io.Writer, r Run, _ string) (int, error) {
+// writePprofProfile writes a profile with the sample types cpu and off_cpu, and the labels node, phase and kind.
+func writePprofProfile(w io.Writer, r Run, _ string) (int, error) {
 	sums, keys, err := sumStacks(r)
 	if err != nil {
 		return 0, err
 	}
-	p := profile{strings: map[string]uint64{}, functions: map[string]uint64{}}
+	p := pprofBuilder{strings: map[string]uint64{}, functions: map[string]uint64{}}
 	p.stringIndex("") // The string table must start with the empty string.
 	for _, name := range []string{"cpu", "off_cpu"} {
-		p.add(profileSampleType, message{}.number(1, p.stringIndex(name)).number(2, p.stringIndex("nanoseconds")))
+		p.add(profileSampleType, protoMessage{}.withVarint(1, p.stringIndex(name)).withVarint(2, p.stringIndex("nanoseconds")))
 	}
 	// Mark the mapping as symbolized (has_functions), so that pprof does not look for a binary.
-	p.add(profileMapping, message{}.number(1, 1).number(5, p.stringIndex(r.Result.Target.Kind)).number(7, 1))
+	p.add(profileMapping, protoMessage{}.withVarint(1, 1).withVarint(5, p.stringIndex(r.Result.Target.Kind)).withVarint(7, 1))
 	for _, k := range keys {
-		var sample message
+		var sample protoMessage
 		for _, name := range slices.Backward(strings.Split(k.frames, ";")) {
-			sample = sample.number(1, p.location(name))
+			sample = sample.withVarint(1, p.locationID(name))
 		}
 		on := uint64(sums[k])
 		off := uint64(0)
 		if k.state == offCPU {
 			on, off = off, on
 		}
-		sample = sample.number(2, on).number(2, off)
+		sample = sample.withVarint(2, on).withVarint(2, off)
 		kind := run.StackKind(k.frames, k.state == onCPU)
 		for _, label := range [][2]string{{"node", k.node}, {"phase", k.phase}, {"kind", kind}} {
-			sample = sample.bytes(3, message{}.number(1, p.stringIndex(label[0])).number(2, p.stringIndex(label[1])))
+			sample = sample.withBytes(3, protoMessage{}.withVarint(1, p.stringIndex(label[0])).withVarint(2, p.stringIndex(label[1])))
 		}
 		p.add(profileSample, sample)
 	}
 	cpu := p.stringIndex("cpu")
-	p.message = p.number(profileDefaultType, cpu)
+	p.protoMessage = p.withVarint(profileDefaultType, cpu)
 	if started, err := wallClockStart(r.Files); err == nil {
-		p.message = p.number(profileTime, uint64(started.UnixNano()))
+		p.protoMessage = p.withVarint(profileTime, uint64(started.UnixNano()))
 	}
 	if phases := r.Result.Phases; len(phases) > 0 {
-		p.message = p.number(profileDuration, uint64(phases[len(phases)-1].End))
+		p.protoMessage = p.withVarint(profileDuration, uint64(phases[len(phases)-1].End))
 	}
 	zipped := gzip.NewWriter(w)
-	_, err = zipped.Write(p.message)
+	_, err = zipped.Write(p.protoMessage)
 	return len(keys), errors.Join(err, zipped.Close())
 }
 
 // A pprofBuilder builds pprof's Profile message. It adds each string and function when it is first used.
-type profile struct {
-	message
+type pprofBuilder struct {
+	protoMessage
 	strings, functions map[string]uint64
 }
 
-func (p *profile) add(field uint64, m message) { p.message = p.bytes(field, m) }
+func (p *pprofBuilder) add(field uint64, m protoMessage) { p.protoMessage = p.withBytes(field, m) }
 
 // stringIndex returns the index of s in the profile's string table, and adds s if necessary.
-func (p *profile) stringIndex(s string) uint64 {
+func (p *pprofBuilder) stringIndex(s string) uint64 {
 	if _, ok := p.strings[s]; !ok {
 		p.strings[s] = uint64(len(p.strings))
-		p.add(profileString, message(escape.Line(s)))
+		p.add(profileString, protoMessage(escape.Line(s)))
 	}
 	return p.strings[s]
 }
 
 // locationID returns the id of the named function's only location, which is also the function's id. It adds both to the
 // profile if necessary.
-func (p *profile) location(name string) uint64 {
+func (p *pprofBuilder) locationID(name string) uint64 {
 	if p.functions[name] == 0 {
 		id := uint64(len(p.functions) + 1)
 		p.functions[name] = id
-		p.add(profileFunction, message{}.number(1, id).number(2, p.stringIndex(name)))
-		p.add(profileLocation, message{}.number(1, id).number(2, 1).bytes(4, message{}.number(1, id)))
+		p.add(profileFunction, protoMessage{}.withVarint(1, id).withVarint(2, p.stringIndex(name)))
+		p.add(profileLocation, protoMessage{}.withVarint(1, id).withVarint(2, 1).withBytes(4, protoMessage{}.withVarint(1, id)))
 	}
 	return p.functions[name]
 }
 
 // A protoMessage is an encoded protobuf message.
-type message []byte
+type protoMessage []byte
 
-func (m message) number(field, v uint64) message {
+func (m protoMessage) withVarint(field, v uint64) protoMessage {
 	return binary.AppendUvarint(binary.AppendUvarint(m, field<<3), v)
 }
 
-func (m message) bytes(field uint64, b []byte) message {
+func (m protoMessage) withBytes(field uint64, b []byte) protoMessage {
 	return append(binary.AppendUvarint(binary.AppendUvarint(m, field<<3|2), uint64(len(b))), b...)
 }

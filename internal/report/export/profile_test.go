@@ -26,19 +26,19 @@ func runWithStacks() Run {
 	}
 }
 
-func TestFoldedStacks(t *testing.T) {
+func TestFoldedStacksExportSumsTimeByNodePhaseAndThreadState(t *testing.T) {
 	var b strings.Builder
 	const want = "n1;baseline;on-cpu;main;a\\nb 3\nn1;fault;off-cpu;main;do_fsync 400\n"
-	if n, err := foldedStacks(&b, runWithStacks(), ""); n != 2 || err != nil || b.String() != want {
+	if n, err := writeFoldedStacks(&b, runWithStacks(), ""); n != 2 || err != nil || b.String() != want {
 		t.Errorf("%d stacks, %v:\n%s", n, err, &b)
 	}
-	if _, err := foldedStacks(&b, Run{Files: fstest.MapFS{}}, ""); err == nil {
+	if _, err := writeFoldedStacks(&b, Run{Files: fstest.MapFS{}}, ""); err == nil {
 		t.Error("a run without stacks was exported")
 	}
 }
 
 // decodeProto returns the varint fields and the length-delimited fields of a protobuf message, by field number.
-func decode(b []byte) (numbers map[uint64][]uint64, nested map[uint64][][]byte) {
+func decodeProto(b []byte) (numbers map[uint64][]uint64, nested map[uint64][][]byte) {
 	numbers, nested = map[uint64][]uint64{}, map[uint64][][]byte{}
 	for len(b) > 0 {
 		tag, n := binary.Uvarint(b)
@@ -52,9 +52,9 @@ func decode(b []byte) (numbers map[uint64][]uint64, nested map[uint64][][]byte) 
 	return numbers, nested
 }
 
-func TestPprofReadsBack(t *testing.T) {
+func TestPprofExportDecodesToExpectedSamplesAndLabels(t *testing.T) {
 	var b bytes.Buffer
-	if _, err := pprofProfile(&b, runWithStacks(), ""); err != nil {
+	if _, err := writePprofProfile(&b, runWithStacks(), ""); err != nil {
 		t.Fatal(err)
 	}
 	unzipped, err := gzip.NewReader(&b)
@@ -65,18 +65,18 @@ func TestPprofReadsBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, p := decode(raw)
+	_, p := decodeProto(raw)
 	texts := p[profileString]
 	var got []string
 	for _, encoded := range p[profileSample] {
-		sample, nested := decode(encoded)
+		sample, nested := decodeProto(encoded)
 		line := fmt.Sprint(sample[2])
 		for _, id := range sample[1] {
-			function, _ := decode(p[profileFunction][id-1])
+			function, _ := decodeProto(p[profileFunction][id-1])
 			line += " " + string(texts[function[2][0]])
 		}
 		for _, encoded := range nested[3] {
-			label, _ := decode(encoded)
+			label, _ := decodeProto(encoded)
 			line += fmt.Sprintf(" %s=%s", texts[label[1][0]], texts[label[2][0]])
 		}
 		got = append(got, line)

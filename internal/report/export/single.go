@@ -23,9 +23,9 @@ import (
 var perRunWriters = map[Format]func(w io.Writer, r Run, dir string) (int, error){
 	OpenMetrics: writeOpenMetrics,
 	HDR:         writeLatencyLog,
-	EDN:         ednHistory,
-	Pprof:       pprofProfile,
-	Folded:      foldedStacks,
+	EDN:         writeEDNHistory,
+	Pprof:       writePprofProfile,
+	Folded:      writeFoldedStacks,
 }
 
 // writePerRunFiles writes a file for each run.

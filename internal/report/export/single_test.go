@@ -17,9 +17,9 @@ import (
 	"brownout/internal/run"
 )
 
-// TestEDNReadsBack checks that brownout's reader for Knossos histories gets the same number of operations and the same
+// TestHistoryExportedAsEDNGetsSameVerdictWhenReadBack checks that brownout's reader for Knossos histories gets the same number of operations and the same
 // verdict from an exported history.
-func TestEDNReadsBack(t *testing.T) {
+func TestHistoryExportedAsEDNGetsSameVerdictWhenReadBack(t *testing.T) {
 	for _, name := range []string{"pass", "violation"} {
 		files := os.DirFS(filepath.Join("..", "..", "analysis", "judge", "testdata", name))
 		want, _, err := history.ReadFiles(files, run.HistoryFile)
@@ -71,7 +71,7 @@ func TestEDNReadsBack(t *testing.T) {
 // hdrHistogramJar is where Debian installs the original Java implementation of HdrHistogram.
 const hdrHistogramJar = "/usr/share/java/hdrhistogram.jar"
 
-func TestLatencyLog(t *testing.T) {
+func TestHdrHistogramLogHasHistogramForEachPhaseAndOperationKind(t *testing.T) {
 	dir := t.TempDir()
 	written, err := Write(dir, HDR, runsOf(recordedRun(t)))
 	if err != nil || len(written) != 1 || written[0].Rows != 2 {
@@ -94,7 +94,7 @@ func TestLatencyLog(t *testing.T) {
 	}
 }
 
-func TestExternalHdrHistogramReadsTheResponseLog(t *testing.T) {
+func TestExternalJavaHdrHistogramReadsExportedLatencyLog(t *testing.T) {
 	needs.Host(t, needs.Program("java"), needs.File(hdrHistogramJar))
 	written, err := Write(t.TempDir(), HDR, runsOf(recordedRun(t)))
 	if err != nil {

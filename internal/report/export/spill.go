@@ -10,7 +10,7 @@ import (
 
 // A spillFile is a temporary file in which samples are regrouped by time series, so that memory use does not grow with
 // the length of the run.
-type spill struct {
+type spillFile struct {
 	file *os.File
 	size int64
 	err  error
@@ -25,12 +25,12 @@ type timeSeries struct {
 	buffered []byte
 }
 
-func newSpill(dir string) (*spill, error) {
+func newSpillFile(dir string) (*spillFile, error) {
 	f, err := os.CreateTemp(dir, ".samples-")
-	return &spill{file: f}, err
+	return &spillFile{file: f}, err
 }
 
-func (s *spill) add(to *timeSeries, p point) {
+func (s *spillFile) add(to *timeSeries, p point) {
 	to.buffered = binary.LittleEndian.AppendUint64(to.buffered, uint64(p.at))
 	to.buffered = binary.LittleEndian.AppendUint64(to.buffered, math.Float64bits(p.value))
 	if len(to.buffered) < chunkSize {
@@ -44,8 +44,8 @@ func (s *spill) add(to *timeSeries, p point) {
 	s.size += chunkSize
 }
 
-// each calls visit for the points of a series, in the order in which they were added.
-func (s *spill) each(series *timeSeries, visit func(point)) {
+// forEachPoint calls visit for the points of a series, in the order in which they were added.
+func (s *spillFile) forEachPoint(series *timeSeries, visit func(point)) {
 	decode := func(b []byte) {
 		for ; len(b) > 0; b = b[16:] {
 			visit(point{int64(binary.LittleEndian.Uint64(b)), math.Float64frombits(binary.LittleEndian.Uint64(b[8:]))})
@@ -62,4 +62,6 @@ func (s *spill) each(series *timeSeries, visit func(point)) {
 }
 
 // close removes the file and returns the first error.
-func (s *spill) close() error { return errors.Join(s.err, s.file.Close(), os.Remove(s.file.Name())) }
+func (s *spillFile) close() error {
+	return errors.Join(s.err, s.file.Close(), os.Remove(s.file.Name()))
+}

@@ -47,10 +47,10 @@ func newTable[Row any](folder, name string, format Format, row reflect.Type) (*t
 		return nil, err
 	}
 	if format == CSV {
-		t.out, err = newCSV[Row](t.file, row)
+		t.out, err = newCSVWriter[Row](t.file, row)
 		return t, err
 	}
-	t.out, err = newParquet[Row](t.file, row)
+	t.out, err = newParquetWriter[Row](t.file, row)
 	return t, err
 }
 
@@ -84,8 +84,8 @@ func (t *table[Row]) publish() (Table, error) {
 
 func (t *table[Row]) discard() { _ = os.Remove(t.file.Name()) }
 
-// columns returns the column names of a row type.
-func columns(row reflect.Type) (names []string) {
+// columnNames returns the column names of a row type.
+func columnNames(row reflect.Type) (names []string) {
 	for f := range row.Fields() {
 		names = append(names, f.Tag.Get("parquet"))
 	}
@@ -98,8 +98,8 @@ type csvWriter[Row any] struct {
 	cells []string
 }
 
-func newCSV[Row any](w io.Writer, row reflect.Type) (*csvWriter[Row], error) {
-	names := columns(row)
+func newCSVWriter[Row any](w io.Writer, row reflect.Type) (*csvWriter[Row], error) {
+	names := columnNames(row)
 	c := &csvWriter[Row]{out: csv.NewWriter(w), cells: make([]string, len(names))}
 	for i := range names { // Escape the names, because a sweep takes them from the user's file.
 		names[i] = escape.CSV(names[i])

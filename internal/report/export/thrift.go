@@ -16,7 +16,7 @@ func (s thriftStruct) appendTo(b []byte) []byte {
 	last := 0
 	for number, v := range s {
 		if v != nil {
-			code, value := thriftValue(v)
+			code, value := encodeThriftValue(v)
 			b = append(append(b, byte(number-last)<<4|code), value...)
 			last = number
 		}
@@ -24,8 +24,8 @@ func (s thriftStruct) appendTo(b []byte) []byte {
 	return append(b, 0)
 }
 
-// thriftValue returns the type code and the encoding of v.
-func thriftValue(v any) (code byte, b []byte) {
+// encodeThriftValue returns the type code and the encoding of v.
+func encodeThriftValue(v any) (code byte, b []byte) {
 	switch v := v.(type) {
 	case int32:
 		return thriftI32, binary.AppendVarint(nil, int64(v))
@@ -36,24 +36,24 @@ func thriftValue(v any) (code byte, b []byte) {
 	case thriftStruct:
 		return thriftStructure, v.appendTo(nil)
 	case []int32:
-		return thriftList, thriftElements(v)
+		return thriftList, encodeThriftList(v)
 	case []string:
-		return thriftList, thriftElements(v)
+		return thriftList, encodeThriftList(v)
 	case []thriftStruct:
-		return thriftList, thriftElements(v)
+		return thriftList, encodeThriftList(v)
 	}
 	panic(fmt.Sprintf("export: no Thrift type for %T", v))
 }
 
-func thriftElements[T any](list []T) []byte {
+func encodeThriftList[T any](list []T) []byte {
 	var zero T
-	code, _ := thriftValue(zero)
+	code, _ := encodeThriftValue(zero)
 	b := []byte{byte(min(len(list), 15))<<4 | code}
 	if len(list) >= 15 {
 		b = binary.AppendUvarint(b, uint64(len(list)))
 	}
 	for _, v := range list {
-		_, value := thriftValue(v)
+		_, value := encodeThriftValue(v)
 		b = append(b, value...)
 	}
 	return b

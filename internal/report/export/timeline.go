@@ -63,7 +63,7 @@ func newActivityIndex(res *run.Result) activityIndex {
 }
 
 // activeAt returns the space-separated IDs of the faults, load changes and actions that were active at time t.
-func (a activityIndex) at(t int64) string {
+func (a activityIndex) activeAt(t int64) string {
 	if i := sort.Search(len(a.times), func(i int) bool { return a.times[i] > t }); i > 0 {
 		return a.ids[i-1]
 	}
