@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestEveryCulpritHasALesson(t *testing.T) {
+func TestEveryCauseOfSlownessHasATutorial(t *testing.T) {
 	for _, c := range []string{
 		run.CulpritNetwork, run.CulpritCPU, run.CulpritDisk, run.CulpritGC, run.CulpritSerialization,
 		run.CulpritThrottling, run.CulpritLocks, run.CulpritDownstream,
@@ -49,7 +49,7 @@ func slowUntilFixResult() run.Result {
 	}
 }
 
-func TestStoryPrintsPhasesDiagnosisAndVerdictInOrder(t *testing.T) {
+func TestTutorialPrintsPhasesDiagnosisAndVerdictInOrder(t *testing.T) {
 	l, p, _ := Get("disk")
 	var b strings.Builder
 	s := Tell(&b, l, p)
@@ -102,7 +102,7 @@ func TestVerdictReasonIsPrintedOnceWithin80Columns(t *testing.T) {
 	}
 }
 
-func TestMeasurements(t *testing.T) {
+func TestTutorialResultTextContainsVerdictLatencyAndDiagnosis(t *testing.T) {
 	got := Measurements(slowUntilFixResult())
 	for _, want := range []string{": fail\n", "32ms", "Diagnosis before the fix: disk on n1"} {
 		if !strings.Contains(got, want) {

@@ -38,7 +38,7 @@ func Tell(w io.Writer, l Lesson, p Play) *Story {
 
 // printSection prints a headline and a wrapped paragraph.
 func (s *Story) printSection(head, text string) {
-	fmt.Fprintf(s.w, "\n%s\n%s", head, wrap(strings.ReplaceAll(text, "`", ""), lineWidth, "  "))
+	fmt.Fprintf(s.w, "\n%s\n%s", head, wrapText(strings.ReplaceAll(text, "`", ""), lineWidth, "  "))
 }
 
 // Pace records the median latency of the last half second.
@@ -67,10 +67,10 @@ func (s *Story) Event(e run.Event) {
 		}
 	case run.FixMeasured:
 		if e.Bit != run.BitYes {
-			fmt.Fprint(s.w, wrap("The fix was not verified: "+e.Text, lineWidth, "  "))
+			fmt.Fprint(s.w, wrapText("The fix was not verified: "+e.Text, lineWidth, "  "))
 		}
 	case run.Violated, run.TestbedFailed, run.StoreFailed, run.Interrupted:
-		fmt.Fprint(s.w, wrap("! "+e.Text, lineWidth, "  "))
+		fmt.Fprint(s.w, wrapText("! "+e.Text, lineWidth, "  "))
 	}
 }
 
@@ -114,8 +114,8 @@ func (s *Story) End(res run.Result) {
 	defer s.mu.Unlock()
 	s.printSection("DIAGNOSIS",
 		"The diagnosis uses only what an operator could see. It does not know the injected fault.")
-	for _, line := range diagnoses(res) {
-		fmt.Fprint(s.w, wrap(line, lineWidth, "  "))
+	for _, line := range diagnosisLines(res) {
+		fmt.Fprint(s.w, wrapText(line, lineWidth, "  "))
 	}
 	fmt.Fprintf(s.w, "\nCLIENT METRICS\n%s\n", formatTable(clientMetrics(res)))
 	if res.Verdict == run.Pass {
@@ -123,11 +123,11 @@ func (s *Story) End(res run.Result) {
 		return
 	}
 	const indent = "           "
-	verdict := wrap(fmt.Sprintf("%s: %s", res.Verdict, res.Why), lineWidth, indent)
+	verdict := wrapText(fmt.Sprintf("%s: %s", res.Verdict, res.Why), lineWidth, indent)
 	fmt.Fprint(s.w, "Verdict    ", strings.TrimPrefix(verdict, indent))
 	for _, e := range res.Expectations {
 		if e.Verdict != run.Pass && !strings.Contains(res.Why, e.Text+": "+e.Why) {
-			fmt.Fprint(s.w, wrap(fmt.Sprintf("%s: %s (%s)", e.Verdict, e.Text, e.Why), lineWidth, indent))
+			fmt.Fprint(s.w, wrapText(fmt.Sprintf("%s: %s (%s)", e.Verdict, e.Text, e.Why), lineWidth, indent))
 		}
 	}
 }

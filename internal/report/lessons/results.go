@@ -51,10 +51,10 @@ func formatTable(rows [][]string) string {
 	return b.String()
 }
 
-// diagnoses returns lines with the diagnosis before the fix and after it.
-func diagnoses(res run.Result) []string {
-	slow := diagnosis(res, "fault")
-	fixed := diagnosis(res, "fixed")
+// diagnosisLines returns lines with the diagnosis before the fix and after it.
+func diagnosisLines(res run.Result) []string {
+	slow := phaseDiagnosis(res, "fault")
+	fixed := phaseDiagnosis(res, "fixed")
 	if slow == fixed { // The fix did not change the diagnosis.
 		return []string{"before and after the fix: " + slow}
 	}
@@ -62,7 +62,7 @@ func diagnoses(res run.Result) []string {
 }
 
 // phaseDiagnosis returns the diagnosis of the slow period that overlaps the given phase most.
-func diagnosis(res run.Result, phase string) string {
+func phaseDiagnosis(res run.Result, phase string) string {
 	if res.Diagnosis.Answer == "" {
 		return "not diagnosed"
 	}
@@ -83,8 +83,8 @@ func diagnosis(res run.Result, phase string) string {
 	return text
 }
 
-// wrap breaks text into lines of at most width characters, each of which starts with indent.
-func wrap(text string, width int, indent string) string {
+// wrapText breaks text into lines of at most width characters, each of which starts with indent.
+func wrapText(text string, width int, indent string) string {
 	var b strings.Builder
 	line := ""
 	for _, word := range strings.Fields(text) {
@@ -100,7 +100,7 @@ func wrap(text string, width int, indent string) string {
 // Measurements formats the verdict, latencies and diagnoses of a tutorial run as text.
 func Measurements(res run.Result) string {
 	text := fmt.Sprintf("%s: %s\n%s", res.Scenario, res.Verdict, formatTable(clientMetrics(res)))
-	for _, line := range diagnoses(res) {
+	for _, line := range diagnosisLines(res) {
 		text += "  Diagnosis " + line + "\n"
 	}
 	return text
