@@ -53,7 +53,7 @@ func Send(ctx context.Context, progress io.Writer, to string, parts iter.Seq[tra
 		if err != nil {
 			return err
 		}
-		n, message, err := post(ctx, to, body)
+		n, message, err := postBatch(ctx, to, body)
 		if err != nil {
 			if sent > 0 {
 				err = fmt.Errorf("%w (after %d spans)", err, sent)
@@ -75,8 +75,8 @@ func Send(ctx context.Context, progress io.Writer, to string, parts iter.Seq[tra
 	return nil
 }
 
-// post sends one request to a collector and returns how many spans the collector rejected, and its message.
-func post(ctx context.Context, to string, body []byte) (refused int64, why string, err error) {
+// postBatch sends one request to a collector and returns how many spans the collector rejected, and its message.
+func postBatch(ctx context.Context, to string, body []byte) (refused int64, why string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(to, "/")+"/v1/traces",
@@ -97,13 +97,13 @@ func post(ctx context.Context, to string, body []byte) (refused int64, why strin
 	if err != nil {
 		return 0, "", fmt.Errorf("read the response of %s: %w", to, err)
 	}
-	refused, why = partialSuccess(response)
+	refused, why = parsePartialSuccess(response)
 	return refused, why, nil
 }
 
 // parsePartialSuccess returns how many spans a successful response reports as rejected, and the response's message,
 // which may be only a warning. See ExportTracePartialSuccess in opentelemetry-proto.
-func partialSuccess(response []byte) (refused int64, why string) {
+func parsePartialSuccess(response []byte) (refused int64, why string) {
 	var a struct {
 		Partial struct {
 			// The specification has a JSON string here, but some collectors write a number.

@@ -28,11 +28,11 @@ func TestSendReportsRejectedSpans(t *testing.T) {
 		t.Errorf("%d spans in the file, %v", whole.Spans(), err)
 	}
 	for _, tt := range []struct {
-		name   string
-		status int
-		answer string
-		err    string // expected part of the error; "" for no error
-		talk   string
+		name     string
+		status   int
+		response string
+		err      string // expected part of the error; "" for no error
+		progress string
 	}{
 		{"takes all", 200, `{}`, "", "4 spans sent"},
 		{"says nothing", 200, ``, "", "4 spans sent"},
@@ -57,14 +57,14 @@ func TestSendReportsRejectedSpans(t *testing.T) {
 				}
 				got += part.Spans()
 				w.WriteHeader(tt.status)
-				_, _ = io.WriteString(w, tt.answer)
+				_, _ = io.WriteString(w, tt.response)
 			}))
 			defer collector.Close()
-			var talk bytes.Buffer
-			err := Send(t.Context(), &talk, collector.URL+"/", parts)
+			var progress bytes.Buffer
+			err := Send(t.Context(), &progress, collector.URL+"/", parts)
 			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) ||
-				!strings.Contains(talk.String(), tt.talk) {
-				t.Errorf("send = %v, said %q; want %q and %q", err, talk.String(), tt.err, tt.talk)
+				!strings.Contains(progress.String(), tt.progress) {
+				t.Errorf("send = %v, said %q; want %q and %q", err, progress.String(), tt.err, tt.progress)
 			}
 			if got != 4 && tt.status == 200 {
 				t.Errorf("%d spans arrived", got)
