@@ -34,19 +34,19 @@ func TestSendReportsRejectedSpans(t *testing.T) {
 		err      string // expected part of the error; "" for no error
 		progress string
 	}{
-		{"takes all", 200, `{}`, "", "4 spans sent"},
-		{"says nothing", 200, ``, "", "4 spans sent"},
-		{"has an empty field", 200, `{"partialSuccess":{}}`, "", "4 spans sent"},
+		{"collector accepts all spans", 200, `{}`, "", "4 spans sent"},
+		{"empty response body", 200, ``, "", "4 spans sent"},
+		{"empty partialSuccess object", 200, `{"partialSuccess":{}}`, "", "4 spans sent"},
 		{
-			"refuses some", 200, `{"partialSuccess":{"rejectedSpans":"1","errorMessage":"too old"}}`,
+			"collector rejects some spans", 200, `{"partialSuccess":{"rejectedSpans":"1","errorMessage":"too old"}}`,
 			"rejected 2 of 4 spans: too old", "",
 		},
 		{
-			"writes a number", 200, `{"partialSuccess":{"rejectedSpans":2}}`,
+			"rejected count is a JSON number", 200, `{"partialSuccess":{"rejectedSpans":2}}`,
 			"rejected 4 of 4 spans: no reason given", "",
 		},
-		{"warns", 200, `{"partialSuccess":{"rejectedSpans":"0","errorMessage":"use gzip"}}`, "", "warning: use gzip"},
-		{"fails", 503, `come back later`, "503 Service Unavailable: come back later", ""},
+		{"collector accepts all spans with a warning", 200, `{"partialSuccess":{"rejectedSpans":"0","errorMessage":"use gzip"}}`, "", "warning: use gzip"},
+		{"collector returns HTTP 503", 503, `come back later`, "503 Service Unavailable: come back later", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := 0
