@@ -28,14 +28,14 @@ type layout struct {
 	tickLabels       [][]string // the label of each tick, wrapped into lines
 	rotateTickLabels bool       // whether the tick labels are rotated by 90 degrees
 	xLabel           []string
-	xLabelAt         float64
+	xLabelY          float64
 	legend           []legendEntry
 }
 
 type legendEntry struct {
 	lines  []string
 	colour string
-	zone   bool
+	isZone bool
 	series Line
 	y      float64
 }
@@ -44,7 +44,7 @@ func textWidth(s string) float64 { return letterWidth * float64(utf8.RuneCountIn
 
 // wrapText breaks text into at most limit lines that fit into width pixels. The last line ends with an ellipsis if more
 // lines would be needed.
-func wrap(text string, width float64, limit int) (lines []string) {
+func wrapText(text string, width float64, limit int) (lines []string) {
 	n := max(int(width/letterWidth), 2)
 	for rest := []rune(strings.Join(strings.Fields(text), " ")); len(rest) > 0; {
 		end := min(n, len(rest))
@@ -71,7 +71,7 @@ func formatTick(v float64) string {
 	return strconv.FormatFloat(v, 'f', -1, 64)
 }
 
-func (c Chart) layout() *layout {
+func (c Chart) computeLayout() *layout {
 	l := &layout{Chart: c, width: cmp.Or(c.Width, 720)}
 	var xs []float64
 	ys := slices.Clone(c.Limits)
@@ -85,29 +85,29 @@ func (c Chart) layout() *layout {
 		}
 	}
 	// The title's font is larger and bold, so about 1.2 times as wide.
-	l.title = wrap(c.Title, (l.width-2*margin)/1.2, 3)
+	l.title = wrapText(c.Title, (l.width-2*margin)/1.2, 3)
 	top := margin + 17*float64(len(l.title)) + 8
 	plotHeight := min(310, 0.65*l.width)
 	l.y = newAxis(ys, top+plotHeight, top)
-	l.yLabel = wrap(c.Y, plotHeight, 3)
+	l.yLabel = wrapText(c.Y, plotHeight, 3)
 	left := 0.0
 	for _, v := range l.y.ticks() {
 		left = max(left, textWidth(formatTick(v)))
 	}
 	left += margin + lineHeight*float64(len(l.yLabel)) + 8
 	l.x = newAxis(xs, left, l.width-margin-8)
-	l.xLabelAt = l.y.from + l.placeTicks() + lineHeight + 8
-	l.xLabel = wrap(c.X, l.x.to-l.x.from, 2)
-	l.height = l.xLabelAt + lineHeight*float64(len(l.xLabel)-1) + 4
+	l.xLabelY = l.y.from + l.placeTicks() + lineHeight + 8
+	l.xLabel = wrapText(c.X, l.x.to-l.x.from, 2)
+	l.height = l.xLabelY + lineHeight*float64(len(l.xLabel)-1) + 4
 	add := func(text, colour string, zone bool, series Line) {
 		if text != "" {
-			e := legendEntry{wrap(text, l.width-2*margin-24, 3), colour, zone, series, l.height + lineHeight + 2}
+			e := legendEntry{wrapText(text, l.width-2*margin-24, 3), colour, zone, series, l.height + lineHeight + 2}
 			l.legend = append(l.legend, e)
 			l.height = l.height + lineHeight*float64(len(e.lines)) + 2
 		}
 	}
 	for i, line := range c.Lines {
-		add(line.Name, cmp.Or(line.Colour, colours[i%len(colours)]), false, line)
+		add(line.Name, cmp.Or(line.Colour, palette[i%len(palette)]), false, line)
 	}
 	for _, z := range c.Zones {
 		add(z.Text, thresholdColour, true, Line{})
@@ -129,7 +129,7 @@ func (l *layout) placeTicks() float64 {
 		}
 		return lineHeight
 	}
-	l.x.log = false
+	l.x.isLog = false
 	l.x.min = 0.5
 	l.x.max = float64(len(l.Names)) + 0.5
 	slot := (l.x.to - l.x.from) / float64(len(l.Names))
@@ -138,10 +138,10 @@ func (l *layout) placeTicks() float64 {
 		return slices.ContainsFunc(strings.Fields(name), func(word string) bool { return textWidth(word) > slot-4 })
 	})
 	for i, name := range l.Names {
-		lines := wrap(name, slot-4, 6)
+		lines := wrapText(name, slot-4, 6)
 		height = max(height, lineHeight*float64(len(lines)))
 		if l.rotateTickLabels {
-			lines = wrap(name, 170, max(1, int(slot/lineHeight)))
+			lines = wrapText(name, 170, max(1, int(slot/lineHeight)))
 			for _, line := range lines {
 				height = max(height, textWidth(line)+4)
 			}
@@ -158,12 +158,12 @@ func (l *layout) draw(surface canvas) {
 	right := l.x.to
 	bottom := l.y.from
 	top := l.y.to
-	horizontalLine := func(y float64, s stroke) { surface.line([][2]float64{{left, y}, {right, y}}, s) }
-	verticalLine := func(x float64, s stroke) { surface.line([][2]float64{{x, top}, {x, bottom}}, s) }
+	horizontalLine := func(y float64, s strokeStyle) { surface.line([][2]float64{{left, y}, {right, y}}, s) }
+	verticalLine := func(x float64, s strokeStyle) { surface.line([][2]float64{{x, top}, {x, bottom}}, s) }
 	// write draws lines of text below each other, or from left to right if they are rotated.
 	write := func(x, y float64, lines []string, a anchor, upwards bool) {
 		for _, line := range lines {
-			surface.text(x, y, line, style{colour: textColour, size: fontSize, anchor: a, upwards: upwards})
+			surface.text(x, y, line, textStyle{colour: textColour, size: fontSize, anchor: a, rotated: upwards})
 			if upwards {
 				x += lineHeight
 			} else {
@@ -174,7 +174,7 @@ func (l *layout) draw(surface canvas) {
 	surface.rect(0, 0, l.width, l.height, "#ffffff", 1)
 	for i, line := range l.title {
 		surface.text(margin, margin+12+17*float64(i), line,
-			style{colour: textColour, size: 14, bold: true, anchor: anchorStart})
+			textStyle{colour: textColour, size: 14, bold: true, anchor: anchorStart})
 	}
 	for _, z := range l.Zones {
 		low, high := l.x.position(z.Low), l.x.position(z.High)
@@ -186,7 +186,7 @@ func (l *layout) draw(surface canvas) {
 		surface.rect(from, top, max(0, to-from), bottom-top, zoneColour, 0.12)
 	}
 	for i, v := range l.ticks {
-		verticalLine(l.x.position(v), stroke{colour: gridColour, width: 1})
+		verticalLine(l.x.position(v), strokeStyle{colour: gridColour, width: 1})
 		if lines := l.tickLabels[i]; l.rotateTickLabels {
 			write(l.x.position(v)+4-lineHeight*float64(len(lines)-1)/2, bottom+6, lines, anchorEnd, true)
 		} else {
@@ -197,11 +197,11 @@ func (l *layout) draw(surface canvas) {
 		if l.WholeY && v != math.Trunc(v) {
 			continue
 		}
-		horizontalLine(l.y.position(v), stroke{colour: gridColour, width: 1})
+		horizontalLine(l.y.position(v), strokeStyle{colour: gridColour, width: 1})
 		write(left-6, l.y.position(v)+4, []string{formatTick(v)}, anchorEnd, false)
 	}
 	for _, v := range l.Limits {
-		horizontalLine(l.y.position(v), stroke{colour: textColour, width: 1, dashed: true})
+		horizontalLine(l.y.position(v), strokeStyle{colour: textColour, width: 1, dashed: true})
 	}
 	for _, z := range l.Zones {
 		marks := []float64{z.X}
@@ -209,23 +209,23 @@ func (l *layout) draw(surface canvas) {
 			marks = []float64{z.Low, z.High}
 		}
 		for _, v := range marks {
-			verticalLine(l.x.position(v), stroke{colour: thresholdColour, width: 1})
+			verticalLine(l.x.position(v), strokeStyle{colour: thresholdColour, width: 1})
 		}
 	}
 	for i, line := range l.Lines {
-		line.draw(surface, l.x, l.y, cmp.Or(line.Colour, colours[i%len(colours)]), l.Names == nil || line.Joined)
+		line.draw(surface, l.x, l.y, cmp.Or(line.Colour, palette[i%len(palette)]), l.Names == nil || line.Joined)
 	}
-	surface.line([][2]float64{{left, top}, {left, bottom}, {right, bottom}}, stroke{colour: "#57606a", width: 1})
-	write((left+right)/2, l.xLabelAt, l.xLabel, anchorMiddle, false)
+	surface.line([][2]float64{{left, top}, {left, bottom}, {right, bottom}}, strokeStyle{colour: "#57606a", width: 1})
+	write((left+right)/2, l.xLabelY, l.xLabel, anchorMiddle, false)
 	write(margin+8, (top+bottom)/2, l.yLabel, anchorMiddle, true)
 	for _, e := range l.legend {
-		if e.zone {
+		if e.isZone {
 			surface.rect(margin, e.y-10, 18, 12, zoneColour, 0.2)
-			surface.line([][2]float64{{margin, e.y - 10}, {margin, e.y + 2}}, stroke{colour: e.colour, width: 1})
+			surface.line([][2]float64{{margin, e.y - 10}, {margin, e.y + 2}}, strokeStyle{colour: e.colour, width: 1})
 		} else {
 			if l.Names == nil || e.series.Joined {
 				surface.line([][2]float64{{margin, e.y - 4}, {margin + 18, e.y - 4}},
-					stroke{colour: e.colour, width: 1.6})
+					strokeStyle{colour: e.colour, width: 1.6})
 			}
 			e.series.Mark.draw(surface, margin+9, e.y-4, e.colour)
 		}

@@ -13,7 +13,7 @@ import (
 // PDF writes the chart as a one-page PDF. The output is deterministic.
 func (c Chart) PDF(w io.Writer) error {
 	const px = 0.75 // size of one pixel in points
-	l := c.layout()
+	l := c.computeLayout()
 	f := fpdf.NewCustom(&fpdf.InitType{UnitStr: "pt", Size: fpdf.SizeType{Wd: l.width * px, Ht: l.height * px}})
 	f.SetAutoPageBreak(false, 0)
 	f.SetCatalogSort(true)
@@ -21,8 +21,8 @@ func (c Chart) PDF(w io.Writer) error {
 	f.SetModificationDate(time.Unix(0, 0))
 	f.SetTitle(c.Title, true)
 	// Embed the fonts, as publishers require.
-	f.AddUTF8FontFromBytes(font, "", goregular.TTF)
-	f.AddUTF8FontFromBytes(font, "B", gobold.TTF)
+	f.AddUTF8FontFromBytes(pdfFontFamily, "", goregular.TTF)
+	f.AddUTF8FontFromBytes(pdfFontFamily, "B", gobold.TTF)
 	f.AddPage()
 	f.TransformBegin()
 	f.TransformScale(100*px, 100*px, 0, 0)
@@ -31,12 +31,12 @@ func (c Chart) PDF(w io.Writer) error {
 	return f.Output(w)
 }
 
-const font = "Go"
+const pdfFontFamily = "Go"
 
 type pdfCanvas struct{ *fpdf.Fpdf }
 
-// rgb parses a colour such as #d55e00.
-func rgb(colour string) (r, g, b int) {
+// parseColour parses a colour such as #d55e00.
+func parseColour(colour string) (r, g, b int) {
 	if _, err := fmt.Sscanf(colour, "#%02x%02x%02x", &r, &g, &b); err != nil {
 		// The colours are this package's constants, so this is a programming error.
 		panic(fmt.Sprintf("colour %q: %v", colour, err))
@@ -46,13 +46,13 @@ func rgb(colour string) (r, g, b int) {
 
 func (f pdfCanvas) rect(x, y, width, height float64, fill string, opacity float64) {
 	f.SetAlpha(opacity, "Normal")
-	f.SetFillColor(rgb(fill))
+	f.SetFillColor(parseColour(fill))
 	f.Rect(x, y, width, height, "F")
 	f.SetAlpha(1, "Normal")
 }
 
-func (f pdfCanvas) line(points [][2]float64, s stroke) {
-	f.SetDrawColor(rgb(s.colour))
+func (f pdfCanvas) line(points [][2]float64, s strokeStyle) {
+	f.SetDrawColor(parseColour(s.colour))
 	f.SetLineWidth(s.width)
 	if s.dashed {
 		f.SetDashPattern([]float64{5, 4}, 0)
@@ -66,18 +66,18 @@ func (f pdfCanvas) line(points [][2]float64, s stroke) {
 }
 
 func (f pdfCanvas) dot(x, y float64, fill string) {
-	f.SetFillColor(rgb(fill))
+	f.SetFillColor(parseColour(fill))
 	f.Circle(x, y, 3, "F")
 }
 
-func (f pdfCanvas) text(x, y float64, text string, s style) {
+func (f pdfCanvas) text(x, y float64, text string, s textStyle) {
 	weight := ""
 	if s.bold {
 		weight = "B"
 	}
-	f.SetFont(font, weight, s.size)
-	f.SetTextColor(rgb(s.colour))
-	if s.upwards {
+	f.SetFont(pdfFontFamily, weight, s.size)
+	f.SetTextColor(parseColour(s.colour))
+	if s.rotated {
 		f.TransformBegin()
 		defer f.TransformEnd()
 		f.TransformRotate(90, x, y)

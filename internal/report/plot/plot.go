@@ -6,7 +6,7 @@ import "math"
 // Colours from Okabe and Ito's colour-blind-safe palette, which the HTML report of a run also uses.
 const Blue, Red, Green, Purple, Grey = "#0072b2", "#d55e00", "#009e73", "#b5568f", "#6b6b6b"
 
-var colours = []string{Blue, Red, Green, Purple, "#a87400", "#3d9bd1", Grey, "#8a5a2b", "#7a68c4"}
+var palette = []string{Blue, Red, Green, Purple, "#a87400", "#3d9bd1", Grey, "#8a5a2b", "#7a68c4"}
 
 // A Chart is a line chart. Its values are in the units that its axis labels name.
 type Chart struct {
@@ -44,7 +44,7 @@ const (
 
 func (m Mark) draw(surface canvas, x, y float64, colour string) {
 	const r = 3.5
-	switch s := (stroke{colour: colour, width: 1.6}); m {
+	switch s := (strokeStyle{colour: colour, width: 1.6}); m {
 	case Dot:
 		surface.dot(x, y, colour)
 	case Square:
@@ -69,13 +69,13 @@ type Zone struct {
 
 // An axis maps data values to pixel positions.
 type axis struct {
-	log      bool
+	isLog    bool
 	min, max float64
 	from, to float64 // pixel positions of min and max
 }
 
 func (a axis) position(v float64) float64 {
-	if a.log {
+	if a.isLog {
 		v = math.Log(v)
 		a.min = math.Log(a.min)
 		a.max = math.Log(a.max)
@@ -92,8 +92,8 @@ func newAxis(values []float64, from, to float64) axis {
 			a.min, a.max = min(a.min, v), max(a.max, v)
 		}
 	}
-	a.log = a.min > 0 && a.max/a.min > 5
-	if a.log {
+	a.isLog = a.min > 0 && a.max/a.min > 5
+	if a.isLog {
 		padding := math.Pow(a.max/a.min, 0.04)
 		a.min, a.max = a.min/padding, a.max*padding
 		return a
@@ -108,7 +108,7 @@ func newAxis(values []float64, from, to float64) axis {
 
 // ticks returns about six round values within the axis's range.
 func (a axis) ticks() (out []float64) {
-	if !a.log {
+	if !a.isLog {
 		step := math.Pow(10, math.Floor(math.Log10((a.max-a.min)/3)))
 		for _, m := range []float64{1, 2, 5, 10} {
 			if (a.max-a.min)/(step*m) <= 7 {
@@ -138,25 +138,25 @@ func (a axis) ticks() (out []float64) {
 // A canvas is a surface that a chart is drawn on. Coordinates are in px from the upper left corner.
 type canvas interface {
 	rect(x, y, width, height float64, fill string, opacity float64)
-	line(points [][2]float64, s stroke)
+	line(points [][2]float64, s strokeStyle)
 	dot(x, y float64, fill string)
-	text(x, y float64, text string, s style)
+	text(x, y float64, text string, s textStyle)
 }
 
-// A stroke is the appearance of a line.
-type stroke struct {
+// A strokeStyle is the appearance of a line.
+type strokeStyle struct {
 	colour string
 	width  float64
 	dashed bool
 }
 
-// A style is the appearance of text.
-type style struct {
+// A textStyle is the appearance of text.
+type textStyle struct {
 	colour  string
 	size    float64
 	bold    bool
 	anchor  anchor
-	upwards bool // whether the text is rotated to read from bottom to top
+	rotated bool // whether the text is rotated to read from bottom to top
 }
 
 // An anchor is the horizontal alignment of text relative to its position, as in SVG's text-anchor.
@@ -184,7 +184,7 @@ func (l Line) draw(surface canvas, x, y axis, colour string, joined bool) {
 		if p.High > 0 {
 			low := y.position(p.Low)
 			high := y.position(p.High)
-			s := stroke{colour: colour, width: 1}
+			s := strokeStyle{colour: colour, width: 1}
 			surface.line([][2]float64{{px - 4, low}, {px + 4, low}}, s)
 			surface.line([][2]float64{{px, low}, {px, high}}, s)
 			surface.line([][2]float64{{px - 4, high}, {px + 4, high}}, s)
@@ -192,6 +192,6 @@ func (l Line) draw(surface canvas, x, y axis, colour string, joined bool) {
 		l.Mark.draw(surface, px, py, colour)
 	}
 	if joined && len(path) > 1 {
-		surface.line(path, stroke{colour: colour, width: 1.6})
+		surface.line(path, strokeStyle{colour: colour, width: 1.6})
 	}
 }

@@ -10,7 +10,7 @@ import (
 // SVG returns the chart as a self-contained SVG element.
 func (c Chart) SVG() string {
 	var b svgCanvas
-	l := c.layout()
+	l := c.computeLayout()
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" font-family="Helvetica, Arial, sans-serif" role="img"><title>%s</title>`+"\n",
 		l.width, l.height, l.width, l.height, escape.HTML(c.Title))
 	l.draw(&b)
@@ -25,7 +25,7 @@ func (b *svgCanvas) rect(x, y, width, height float64, fill string, opacity float
 		width, height, fill, opacity)
 }
 
-func (b *svgCanvas) line(points [][2]float64, s stroke) {
+func (b *svgCanvas) line(points [][2]float64, s strokeStyle) {
 	b.WriteString(`<polyline points="`)
 	for i, p := range points {
 		if i > 0 {
@@ -44,9 +44,9 @@ func (b *svgCanvas) dot(x, y float64, fill string) {
 	fmt.Fprintf(b, `<circle cx="%.1f" cy="%.1f" r="3" fill="%s"/>`+"\n", x, y, fill)
 }
 
-func (b *svgCanvas) text(x, y float64, text string, s style) {
+func (b *svgCanvas) text(x, y float64, text string, s textStyle) {
 	place := fmt.Sprintf(`x="%.1f" y="%.1f"`, x, y)
-	if s.upwards {
+	if s.rotated {
 		place = fmt.Sprintf(`transform="translate(%.1f %.1f) rotate(-90)"`, x, y)
 	}
 	if s.bold {
