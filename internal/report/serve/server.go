@@ -31,7 +31,7 @@ type Site struct {
 	hostName string // host part of the listen address; may be empty
 	loopback bool   // whether the site listens only on a loopback address
 	// buildSlot is a semaphore that allows only one report or overlay at a time to be built from whole histories.
-	busy chan struct{}
+	buildSlot chan struct{}
 }
 
 // New returns a site for the runs in folder. address is the listen address, which determines the accepted Host headers.
@@ -46,7 +46,7 @@ func New(folder, address string) (*Site, error) {
 	}
 	return &Site{
 		runs: runIndex{root: root, cache: map[string]cachedSummary{}}, hostName: host,
-		loopback: isLoopback(host), busy: make(chan struct{}, 1),
+		loopback: isLoopback(host), buildSlot: make(chan struct{}, 1),
 	}, nil
 }
 
@@ -87,14 +87,14 @@ func (s *Site) Handler() http.Handler {
 	mux.HandleFunc("GET /runs.json", s.serveList)
 	mux.HandleFunc("GET /beside.json", s.serveOverlay)
 	mux.HandleFunc("GET /runs/{run}", s.serveReport)
-	return s.guard(mux)
+	return s.withSecurityChecks(mux)
 }
 
 // sitePolicy is the Content-Security-Policy that lets a page load resources only from this server.
 const sitePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// guard sets the security headers, and rejects requests with an unexpected Host or a method other than GET and HEAD.
-func (s *Site) guard(next http.Handler) http.Handler {
+// withSecurityChecks sets the security headers, and rejects requests with an unexpected Host or a method other than GET and HEAD.
+func (s *Site) withSecurityChecks(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("Content-Security-Policy", sitePolicy)
@@ -150,10 +150,10 @@ func (s *Site) serveOverlay(w http.ResponseWriter, r *http.Request) {
 		}
 		chosen = append(chosen, fsys)
 	}
-	if !s.acquireBusy(r.Context()) {
+	if !s.acquireBuildSlot(r.Context()) {
 		return
 	}
-	defer func() { <-s.busy }()
+	defer func() { <-s.buildSlot }()
 	charts, lacks, err := html.Beside(chosen)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -164,9 +164,9 @@ func (s *Site) serveOverlay(w http.ResponseWriter, r *http.Request) {
 
 // acquireBuildSlot waits for the s.buildSlot semaphore and reports whether it was acquired. It gives up when ctx is
 // done.
-func (s *Site) acquireBusy(ctx context.Context) bool {
+func (s *Site) acquireBuildSlot(ctx context.Context) bool {
 	select {
-	case s.busy <- struct{}{}:
+	case s.buildSlot <- struct{}{}:
 		return true
 	case <-ctx.Done():
 		return false
@@ -186,10 +186,10 @@ func (s *Site) serveReport(w http.ResponseWriter, r *http.Request) {
 	}
 	b, err := fs.ReadFile(fsys, html.File)
 	if err != nil || len(b) == 0 {
-		if !s.acquireBusy(r.Context()) {
+		if !s.acquireBuildSlot(r.Context()) {
 			return
 		}
-		defer func() { <-s.busy }()
+		defer func() { <-s.buildSlot }()
 		if b, err = html.Make(fsys); err != nil {
 			http.Error(w, err.Error(), http.StatusNotFound)
 			return

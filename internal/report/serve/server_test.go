@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	markup  = `</script><img src="x" onerror="alert(1)"><b>&amp;"'`
-	oddName = `javascript:alert('<b>1')?#%2e &`
+	hostileMarkup  = `</script><img src="x" onerror="alert(1)"><b>&amp;"'`
+	hostileRunName = `javascript:alert('<b>1')?#%2e &`
 )
 
 // newRunsDir creates a directory of recorded runs: one for each verdict, two damaged runs, one in progress, one with
@@ -61,14 +61,14 @@ func newRunsDir(t testing.TB) string {
 	for _, name := range []string{run.ManifestFile, run.EventsFile, run.HistoryFile} {
 		check(os.Chtimes(filepath.Join(killed, name), old, old))
 	}
-	odd := add(oddName, "fail")
+	odd := add(hostileRunName, "fail")
 	b, err := os.ReadFile(filepath.Join(odd, run.ResultFile))
 	check(err)
 	var r run.Result
 	check(json.Unmarshal(b, &r))
-	r.Scenario, r.Target.Kind, r.Verdict, r.Why = markup, markup, run.Fail, markup
+	r.Scenario, r.Target.Kind, r.Verdict, r.Why = hostileMarkup, hostileMarkup, run.Fail, hostileMarkup
 	for i := range r.Faults {
-		r.Faults[i].Kind = markup
+		r.Faults[i].Kind = hostileMarkup
 	}
 	r.Expectations = nil
 	check(run.WriteResult(odd, r))
@@ -114,7 +114,7 @@ func TestRunListReportsVerdictsAndMissingFiles(t *testing.T) {
 		"run-killed":    {"", "result.json is missing"},
 		"run-live":      {"running", ""},
 		"run-elsewhere": {html.Elsewhere, ""},
-		oddName:         {"fail", ""},
+		hostileRunName:  {"fail", ""},
 	}
 	for _, r := range got.Runs {
 		w, ok := want[r.Run]
@@ -129,14 +129,14 @@ func TestRunListReportsVerdictsAndMissingFiles(t *testing.T) {
 	}
 }
 
-func TestOnlySiteAndRunPagesAreServed(t *testing.T) {
+func TestServerServesOnlyItsOwnPagesAndRunReports(t *testing.T) {
 	dir := newRunsDir(t)
 	s := openSite(t, dir, "127.0.0.1:0")
 	for path, want := range map[string]int{
 		"/": 200, "/web/chart.js": 200, "/runs/run-pass": 200, "/runs/run-live": 200,
-		"/runs/" + url.PathEscape(oddName):       200,
-		"/beside.json?run=run-pass&run=run-fail": 200,
-		"/runs/run-elsewhere":                    404, "/runs/notes": 404, "/runs/%2e%2e": 404,
+		"/runs/" + url.PathEscape(hostileRunName): 200,
+		"/beside.json?run=run-pass&run=run-fail":  200,
+		"/runs/run-elsewhere":                     404, "/runs/notes": 404, "/runs/%2e%2e": 404,
 		"/runs/..%2f..%2fetc": 404, "/runs/": 404, "/runs/.": 404,
 		"/runs/run-pass/manifest.json": 404, "/beside.json?run=../run-pass": 404, "/beside.json?run=run-elsewhere": 404,
 		"/beside.json": 400, "/etc/passwd": 404,
@@ -159,7 +159,7 @@ func TestOnlySiteAndRunPagesAreServed(t *testing.T) {
 	}
 }
 
-func TestAcceptedHostsAndMethods(t *testing.T) {
+func TestServerRejectsForeignHostHeadersAndWriteMethods(t *testing.T) {
 	dir := newRunsDir(t)
 	for _, tt := range []struct {
 		address, method, host string
@@ -188,9 +188,9 @@ func TestAcceptedHostsAndMethods(t *testing.T) {
 	}
 }
 
-// TestExternalPagesInABrowser drives the list of runs in a browser. The steps are in
+// TestExternalRunListPageWorksInABrowser drives the list of runs in a browser. The steps are in
 // internal/report/html/web/test/serve.js.
-func TestExternalPagesInABrowser(t *testing.T) {
+func TestExternalRunListPageWorksInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}
