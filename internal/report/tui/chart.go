@@ -46,13 +46,13 @@ type scale func(v float64) float64
 
 // linearScale returns a linear scale from 0 to top.
 func linearScale(top float64) scale {
-	return func(v float64) float64 { return min(ratio(v, top), 1) }
+	return func(v float64) float64 { return min(safeRatio(v, top), 1) }
 }
 
 // logScale returns a logarithmic scale from bottom to top. It raises top if necessary, so that the scale spans at least
 // a factor of eight.
 func logScale(bottom, top float64) scale {
-	span := math.Log(max(ratio(top, bottom), 8))
+	span := math.Log(max(safeRatio(top, bottom), 8))
 	return func(v float64) float64 {
 		if bottom <= 0 || v <= bottom {
 			return 0

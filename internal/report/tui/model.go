@@ -16,10 +16,10 @@ import (
 // A Model holds the current state of a run for the live terminal view. It is safe for concurrent use, and blocks a
 // caller for at most the time to render one screen.
 type Model struct {
-	mu    sync.Mutex
-	title string
-	total time.Duration // planned duration of the run
-	plan  *plan.Plan
+	mu            sync.Mutex
+	title         string
+	totalDuration time.Duration // planned duration of the run
+	plan          *plan.Plan
 
 	startTime        time.Time // wall-clock time of the run's time 0; the zero value until the load begins
 	phase            string
@@ -31,7 +31,7 @@ type Model struct {
 	nodes            []*node
 	leaders          map[int]string // leader of each shard
 	load             workload.Progress
-	points           []loadPoint
+	loadPoints       []loadPoint
 	baseline         *baselineLoad // nil until the baseline is over
 	eventLines       []eventLine
 	latestSampleTime int64 // time of the latest sample
@@ -43,7 +43,7 @@ type fault struct {
 	state                faultState
 	injectedAt, healedAt time.Duration // when the fault was actually injected and healed
 	nodes                string
-	requested            string
+	requestedParams      string
 	verified             run.Bit
 	measurement          string // the probe's measurement, or the reason why the fault failed
 	healedManually       bool
@@ -85,10 +85,10 @@ func New(p *plan.Plan, label string) *Model {
 		m.title = label
 	}
 	if n := len(p.Phases); n > 0 {
-		m.total = p.Phases[n-1].End
+		m.totalDuration = p.Phases[n-1].End
 	}
 	for _, f := range p.Faults {
-		m.faults = append(m.faults, &fault{Fault: f, nodes: selectorOf(f), requested: Dose(f.Params)})
+		m.faults = append(m.faults, &fault{Fault: f, nodes: selectorOf(f), requestedParams: Dose(f.Params)})
 	}
 	for _, n := range p.Target.Layout() {
 		if n.Serves || len(p.Target.Groups) > 0 {
@@ -123,7 +123,7 @@ func (m *Model) Event(e run.Event, now time.Time) {
 		if n := len(m.plan.Phases); n > 1 && e.Phase == "recovery" {
 			planned := m.plan.Phases[n-1].Start
 			m.plan = m.plan.PutOff(planned, max(time.Duration(e.T)-planned, 0))
-			m.total = m.plan.Phases[n-1].End
+			m.totalDuration = m.plan.Phases[n-1].End
 		}
 		m.phase = e.Phase
 		if e.Phase != "warmup" && e.Phase != "baseline" && m.baseline == nil {
@@ -170,7 +170,7 @@ func (f *fault) applyEvent(e run.Event) {
 	case run.FaultFired:
 		f.state = faultActive
 		f.injectedAt = at
-		f.requested = Dose(e.Requested)
+		f.requestedParams = Dose(e.Requested)
 	case run.FaultMeasured:
 		f.verified = e.Bit
 		f.measurement = e.Text
@@ -199,7 +199,7 @@ func (m *Model) extendHeldPhase(now time.Duration) {
 		return
 	}
 	m.plan = m.plan.PutOff(m.plan.Phases[i].End, now-m.plan.Phases[i].End)
-	m.total = m.plan.Phases[len(m.plan.Phases)-1].End
+	m.totalDuration = m.plan.Phases[len(m.plan.Phases)-1].End
 	for i, f := range m.plan.Faults {
 		m.faults[i].Start, m.faults[i].End = f.Start, f.End
 	}
@@ -213,7 +213,7 @@ func (m *Model) measureBaseline() *baselineLoad {
 		return nil
 	}
 	var p99, rate []float64
-	for _, p := range m.points {
+	for _, p := range m.loadPoints {
 		if p.at >= m.plan.Phases[i].Start+time.Second && p.at <= m.plan.Phases[i].End+time.Second/2 && p.p99 > 0 {
 			p99 = append(p99, p.p99)
 			rate = append(rate, p.okPerS)
@@ -233,7 +233,7 @@ func (m *Model) Load(p workload.Progress, now time.Time) {
 	if m.startTime.IsZero() || m.phase == "" || p.OK+p.Failed+p.Unknown == 0 {
 		return
 	}
-	m.points = append(m.points, loadPoint{now.Sub(m.startTime), float64(p.P99), p.OKPerS})
+	m.loadPoints = append(m.loadPoints, loadPoint{now.Sub(m.startTime), float64(p.P99), p.OKPerS})
 }
 
 // Sample records a node's telemetry sample.
@@ -249,8 +249,8 @@ func (m *Model) Sample(s run.Sample) {
 	}
 }
 
-// ratio returns a/b, or 0 if b is not positive or the result is not finite.
-func ratio(a, b float64) float64 {
+// safeRatio returns a/b, or 0 if b is not positive or the result is not finite.
+func safeRatio(a, b float64) float64 {
 	if r := a / b; b > 0 && !math.IsNaN(r) && !math.IsInf(r, 0) {
 		return r
 	}

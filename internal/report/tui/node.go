@@ -139,37 +139,37 @@ func (n *node) addSample(s run.Sample) {
 
 // A column is one metric in the table of nodes.
 type column struct {
-	title        string
-	doc          string
-	value        func(m *Model, n *node) (v float64, known bool)
-	format       func(v float64) string
-	anomalyFloor float64 // values up to this are never flagged as anomalous
+	title            string
+	doc              string
+	value            func(m *Model, n *node) (v float64, known bool)
+	format           func(v float64) string
+	anomalyThreshold float64 // values up to this are never flagged as anomalous
 }
 
-// columns lists the table's columns in order of priority. A column is shown if the target reports its metric and the
+// nodeColumns lists the table's columns in order of priority. A column is shown if the target reports its metric and the
 // screen is wide enough.
-var columns = []column{
+var nodeColumns = []column{
 	{
-		"cpu", "CPU usage, in percent of one CPU", timeShare(func(n *node) *counterRate { return &n.cpu }),
+		"cpu", "CPU usage, in percent of one CPU", timeShareValue(func(n *node) *counterRate { return &n.cpu }),
 		formatPercent, 0.5,
 	},
 	{"fsync", "mean fsync latency, as seen by the node", func(_ *Model, n *node) (float64, bool) {
 		return n.fsyncs.ns, n.fsyncs.known
 	}, formatDuration, 5e6},
-	{"rtt", "round-trip time to the leader", (*Model).roundTrip, formatDuration, 2e6},
+	{"rtt", "round-trip time to the leader", (*Model).roundTripToLeader, formatDuration, 2e6},
 	{"lag", "replication lag behind the most advanced node, in entries or bytes", (*Model).replicationLag, nil, 100},
 	{
 		"cpu wait", "run-queue time per second, summed over threads",
-		timeShare(func(n *node) *counterRate { return &n.runQueueWait }),
+		timeShareValue(func(n *node) *counterRate { return &n.runQueueWait }),
 		formatPercent, 0.5,
 	},
 	{
 		"throttled", "share of time throttled by the CPU quota",
-		timeShare(func(n *node) *counterRate { return &n.throttled }),
+		timeShareValue(func(n *node) *counterRate { return &n.throttled }),
 		formatPercent, 0.05,
 	},
 	{
-		"gc pause", "share of time in GC pauses", timeShare(func(n *node) *counterRate { return &n.gcPauses }),
+		"gc pause", "share of time in GC pauses", timeShareValue(func(n *node) *counterRate { return &n.gcPauses }),
 		formatPercent, 0.02,
 	},
 	{"retrans", "TCP retransmissions to other nodes per second", func(_ *Model, n *node) (float64, bool) {
@@ -180,8 +180,8 @@ var columns = []column{
 	}, func(v float64) string { return fmt.Sprintf("%.0fMiB", v/(1<<20)) }, 1 << 30},
 }
 
-// timeShare returns a column's value function that converts the rate of a nanosecond counter to a share of wall time.
-func timeShare(counter func(*node) *counterRate) func(*Model, *node) (float64, bool) {
+// timeShareValue returns a column's value function that converts the rate of a nanosecond counter to a share of wall time.
+func timeShareValue(counter func(*node) *counterRate) func(*Model, *node) (float64, bool) {
 	return func(_ *Model, n *node) (float64, bool) {
 		r := counter(n)
 		return r.perS / 1e9, r.known
@@ -203,9 +203,9 @@ func formatDuration(ns float64) string {
 // leader returns the node that leads shard 0; "" if none does.
 func (m *Model) leader() string { return m.leaders[0] }
 
-// roundTrip returns the round-trip time between a node and the leader, or [rttLost] if no packet has arrived recently
+// roundTripToLeader returns the round-trip time between a node and the leader, or [rttLost] if no packet has arrived recently
 // in either one of the directions.
-func (m *Model) roundTrip(n *node) (ns float64, known bool) {
+func (m *Model) roundTripToLeader(n *node) (ns float64, known bool) {
 	for _, l := range m.nodes {
 		if l.name != m.leader() || l == n {
 			continue
@@ -269,7 +269,7 @@ func (m *Model) formatCell(c *column, n *node) (text string, anomalous bool) {
 		return "-", false
 	}
 	baseline, hasBaseline := n.baseline[c.title]
-	anomalous = hasBaseline && ((v == rttLost && baseline != rttLost) || (v > c.anomalyFloor && v > 3*baseline))
+	anomalous = hasBaseline && ((v == rttLost && baseline != rttLost) || (v > c.anomalyThreshold && v > 3*baseline))
 	if c.format == nil {
 		for _, metric := range positionMetrics {
 			if _, ok := n.position[metric.name]; ok {
@@ -283,9 +283,9 @@ func (m *Model) formatCell(c *column, n *node) (text string, anomalous bool) {
 // saveNodeBaselines saves each node's current metrics as its baseline.
 func (m *Model) saveNodeBaselines() {
 	for _, n := range m.nodes {
-		for i := range columns {
-			if v, known := columns[i].value(m, n); known {
-				n.baseline[columns[i].title] = v
+		for i := range nodeColumns {
+			if v, known := nodeColumns[i].value(m, n); known {
+				n.baseline[nodeColumns[i].title] = v
 			}
 		}
 	}

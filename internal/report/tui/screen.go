@@ -26,25 +26,25 @@ const (
 
 // Text styles. They only add emphasis: the screen must convey the same information without them.
 var (
-	plain        = lipgloss.NewStyle()
-	bold         = plain.Bold(true)
-	faint        = plain.Faint(true)
-	goodStyle    = plain.Foreground(lipgloss.Green)
-	badStyle     = plain.Foreground(lipgloss.Red)
-	warningStyle = plain.Foreground(lipgloss.Yellow)
-	chartStyle   = plain.Foreground(lipgloss.Cyan)
+	plainStyle   = lipgloss.NewStyle()
+	boldStyle    = plainStyle.Bold(true)
+	faintStyle   = plainStyle.Faint(true)
+	goodStyle    = plainStyle.Foreground(lipgloss.Green)
+	badStyle     = plainStyle.Foreground(lipgloss.Red)
+	warningStyle = plainStyle.Foreground(lipgloss.Yellow)
+	chartStyle   = plainStyle.Foreground(lipgloss.Cyan)
 )
 
 // A row builds one line of the screen, and tracks how many columns remain.
 type row struct {
-	b         strings.Builder
-	remaining int
+	b              strings.Builder
+	remainingWidth int
 }
 
 // add escapes text and appends it, truncated to the remaining width.
 func (r *row) add(s lipgloss.Style, text string) *row {
-	text, width := truncate(escape.Line(text), r.remaining)
-	r.remaining -= width
+	text, width := truncate(escape.Line(text), r.remainingWidth)
+	r.remainingWidth -= width
 	if text != "" {
 		r.b.WriteString(s.Render(text))
 	}
@@ -54,7 +54,7 @@ func (r *row) add(s lipgloss.Style, text string) *row {
 // addGlyphs appends text without escaping or truncating it. Each character must be one column wide, and the caller must
 // ensure that text fits.
 func (r *row) addGlyphs(s lipgloss.Style, text string) *row {
-	r.remaining -= utf8.RuneCountInString(text)
+	r.remainingWidth -= utf8.RuneCountInString(text)
 	if text != "" {
 		r.b.WriteString(s.Render(text))
 	}
@@ -62,12 +62,12 @@ func (r *row) addGlyphs(s lipgloss.Style, text string) *row {
 }
 
 // addCell appends text, truncated or padded to the given width.
-func (r *row) cell(s lipgloss.Style, text string, width int) *row {
-	left := max(r.remaining-width, 0)
-	r.remaining -= left
+func (r *row) addCell(s lipgloss.Style, text string, width int) *row {
+	left := max(r.remainingWidth-width, 0)
+	r.remainingWidth -= left
 	r.add(s, text)
-	r.b.WriteString(strings.Repeat(" ", r.remaining))
-	r.remaining = left
+	r.b.WriteString(strings.Repeat(" ", r.remainingWidth))
+	r.remainingWidth = left
 	return r
 }
 
@@ -95,11 +95,11 @@ func truncate(text string, width int) (string, int) {
 type canvas struct {
 	width, height int
 	now           time.Duration // current time since the start of the run
-	gutter        int           // width of the label column to the left of the timeline and the charts
+	gutterWidth   int           // width of the label column to the left of the timeline and the charts
 	rows          []string
 }
 
-func (s *canvas) newRow() *row { return &row{remaining: s.width} }
+func (s *canvas) newRow() *row { return &row{remainingWidth: s.width} }
 
 func (s *canvas) addRow(r *row) { s.rows = append(s.rows, r.b.String()) }
 
@@ -107,10 +107,10 @@ func (s *canvas) addRow(r *row) { s.rows = append(s.rows, r.b.String()) }
 func (m *Model) Screen(width, height int, now time.Time) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := &canvas{width: width, height: height, gutter: min(max(width*3/10, 22), 34)}
+	s := &canvas{width: width, height: height, gutterWidth: min(max(width*3/10, 22), 34)}
 	if !m.startTime.IsZero() {
 		m.extendHeldPhase(now.Sub(m.startTime))
-		s.now = min(max(now.Sub(m.startTime), 0), m.total)
+		s.now = min(max(now.Sub(m.startTime), 0), m.totalDuration)
 	}
 	if width < minWidth || height < minHeight {
 		m.drawCompact(s)
@@ -122,22 +122,22 @@ func (m *Model) Screen(width, height int, now time.Time) string {
 
 // drawCompact draws a text-only summary, for a terminal that is too small for the full view.
 func (m *Model) drawCompact(s *canvas) {
-	s.addRow(s.newRow().add(bold, m.title+"  ").add(plain, m.status()+"  "+s.formatElapsed(m.total)))
+	s.addRow(s.newRow().add(boldStyle, m.title+"  ").add(plainStyle, m.status()+"  "+s.formatElapsed(m.totalDuration)))
 	for _, f := range m.faults {
 		if f.state == faultActive {
 			s.addRow(s.newRow().add(badStyle, "▼ "+f.ID+" "+f.Kind+" "+f.nodes))
 		}
 	}
 	p99, p99Ratio, perS, rateRatio := m.loadMetrics()
-	s.addRow(s.newRow().add(plain, "p99 "+p99+" "+p99Ratio))
-	s.addRow(s.newRow().add(plain, perS+" "+rateRatio))
+	s.addRow(s.newRow().add(plainStyle, "p99 "+p99+" "+p99Ratio))
+	s.addRow(s.newRow().add(plainStyle, perS+" "+rateRatio))
 	s.addRow(m.keyHints(s))
-	s.addRow(s.newRow().add(faint, fmt.Sprintf("full view needs %d×%d", minWidth, minHeight)))
+	s.addRow(s.newRow().add(faintStyle, fmt.Sprintf("full view needs %d×%d", minWidth, minHeight)))
 }
 
 // drawFull draws the full view: the timeline, the charts, the nodes and the latest events.
 func (m *Model) drawFull(s *canvas) {
-	l := m.layout(s.height)
+	l := m.computeLayout(s.height)
 	m.drawHeader(s)
 	first := m.drawTimeline(s, l.faultBands)
 	for _, f := range m.faults[first : first+l.faultBands] {
@@ -151,9 +151,9 @@ func (m *Model) drawFull(s *canvas) {
 	m.drawNodeTable(s, l.nodes)
 	s.addBlankRowIf(l.blankLines)
 	if l.expectations > 0 {
-		s.addRow(s.newRow().add(faint, " expectations (checked at the end)"))
+		s.addRow(s.newRow().add(faintStyle, " expectations (checked at the end)"))
 		for _, e := range m.plan.Expect {
-			s.addRow(s.newRow().add(plain, "   "+e.Text))
+			s.addRow(s.newRow().add(plainStyle, "   "+e.Text))
 		}
 		s.addBlankRowIf(true)
 	}
@@ -162,7 +162,7 @@ func (m *Model) drawFull(s *canvas) {
 		if t.hasTime {
 			at = fmt.Sprintf("%.1fs", max(t.at, 0).Seconds())
 		}
-		s.addRow(s.newRow().add(faint, fmt.Sprintf("%8s  ", at)).add(plain, t.text))
+		s.addRow(s.newRow().add(faintStyle, fmt.Sprintf("%8s  ", at)).add(plainStyle, t.text))
 	}
 	for len(s.rows) < s.height-1 {
 		s.addRow(s.newRow())
@@ -182,8 +182,8 @@ type layout struct {
 	blankLines                                                   bool // whether blank lines separate the parts
 }
 
-// layout divides the lines of a screen among its parts, the most important parts first.
-func (m *Model) layout(height int) layout {
+// computeLayout divides the lines of a screen among its parts, the most important parts first.
+func (m *Model) computeLayout(height int) layout {
 	l := layout{chart: 1, activeFaults: 2}
 	// Seven lines are fixed: the title, the phases, the time, two charts, the operation counts and the key hints.
 	left := height - 7 - l.activeFaults
@@ -235,10 +235,10 @@ func (m *Model) drawHeader(s *canvas) {
 	t := m.plan.Target
 	r := s.newRow()
 	left := max(s.width-lipgloss.Width(right)-1, 0)
-	r.cell(bold, " "+m.title, min(lipgloss.Width(escape.Line(m.title))+1, left))
+	r.addCell(boldStyle, " "+m.title, min(lipgloss.Width(escape.Line(m.title))+1, left))
 	nodes := text.Cluster(run.Target{Kind: t.Kind, Nodes: t.Nodes})
-	r.cell(plain, fmt.Sprintf("  %s, seed %d", nodes, m.plan.Seed), left+r.remaining-s.width)
-	s.addRow(r.add(bold, right))
+	r.addCell(plainStyle, fmt.Sprintf("  %s, seed %d", nodes, m.plan.Seed), left+r.remainingWidth-s.width)
+	s.addRow(r.add(boldStyle, right))
 }
 
 // status returns the current phase or, outside the phases, the current activity.
@@ -258,14 +258,14 @@ func (s *canvas) formatElapsed(total time.Duration) string {
 }
 
 // plotWidth returns the number of columns to the right of the gutter that the timeline and the charts use.
-func (s *canvas) plotWidth() int { return s.width - s.gutter - 1 }
+func (s *canvas) plotWidth() int { return s.width - s.gutterWidth - 1 }
 
 // columnAt returns the plot column that corresponds to time t.
 func (m *Model) columnAt(s *canvas, t time.Duration) int {
-	if m.total <= 0 {
+	if m.totalDuration <= 0 {
 		return 0
 	}
-	return min(max(int(float64(t)/float64(m.total)*float64(s.plotWidth())), 0), s.plotWidth()-1)
+	return min(max(int(float64(t)/float64(m.totalDuration)*float64(s.plotWidth())), 0), s.plotWidth()-1)
 }
 
 // drawTimeline draws the phases and the progress bar. bands is the number of faults that fit on the screen. It returns
@@ -279,22 +279,22 @@ func (m *Model) drawTimeline(s *canvas, bands int) (first int) {
 		first = min(max(next-1, 0), len(m.faults)-bands)
 		title = fmt.Sprintf(" faults %d to %d of %d", first+1, first+bands, len(m.faults))
 	}
-	phases := s.newRow().cell(faint, title, s.gutter)
+	phases := s.newRow().addCell(faintStyle, title, s.gutterWidth)
 	for i, p := range m.plan.Phases {
 		end := s.plotWidth()
 		if i+1 < len(m.plan.Phases) {
 			end = m.columnAt(s, p.End)
 		}
-		style := faint
+		style := faintStyle
 		if p.Name == m.phase {
-			style = bold
+			style = boldStyle
 		}
-		phases.cell(style, "│"+p.Name, end-m.columnAt(s, p.Start))
+		phases.addCell(style, "│"+p.Name, end-m.columnAt(s, p.Start))
 	}
 	s.addRow(phases)
 	at := m.columnAt(s, s.now)
-	s.addRow(s.newRow().cell(plain, " "+s.formatElapsed(m.total), s.gutter).addGlyphs(chartStyle,
-		strings.Repeat("━", at)+"●").addGlyphs(faint, strings.Repeat("─", s.plotWidth()-at-1)))
+	s.addRow(s.newRow().addCell(plainStyle, " "+s.formatElapsed(m.totalDuration), s.gutterWidth).addGlyphs(chartStyle,
+		strings.Repeat("━", at)+"●").addGlyphs(faintStyle, strings.Repeat("─", s.plotWidth()-at-1)))
 	return first
 }
 
@@ -303,7 +303,7 @@ func (m *Model) drawFaultBand(s *canvas, f *fault) {
 	from := f.Start
 	to := f.End
 	fill := "░"
-	style := faint
+	style := faintStyle
 	mark := " "
 	switch f.state {
 	case faultActive:
@@ -316,31 +316,31 @@ func (m *Model) drawFaultBand(s *canvas, f *fault) {
 		from = f.injectedAt
 		to = f.healedAt
 		fill = "▓"
-		style = plain
+		style = plainStyle
 	case faultFailed:
 		fill = "×"
 		mark = "!"
 	}
 	a, b := m.columnAt(s, from), m.columnAt(s, to)
-	s.addRow(s.newRow().cell(style, mark+f.ID+" "+f.Kind+" "+f.nodes, s.gutter-1).add(plain, " ").
-		addGlyphs(plain, strings.Repeat(" ", a)).addGlyphs(style, strings.Repeat(fill, max(b-a, 1))))
+	s.addRow(s.newRow().addCell(style, mark+f.ID+" "+f.Kind+" "+f.nodes, s.gutterWidth-1).add(plainStyle, " ").
+		addGlyphs(plainStyle, strings.Repeat(" ", a)).addGlyphs(style, strings.Repeat(fill, max(b-a, 1))))
 }
 
 // loadMetrics formats the latest p99 latency and throughput, each followed by its ratio to the baseline. The ratios are
 // "" until the baseline is known.
 func (m *Model) loadMetrics() (p99, p99Ratio, perS, rateRatio string) {
-	if len(m.points) == 0 {
+	if len(m.loadPoints) == 0 {
 		return "-", "", "-", ""
 	}
-	latest := m.points[len(m.points)-1]
+	latest := m.loadPoints[len(m.loadPoints)-1]
 	p99 = quantity.Time(int64(latest.p99))
 	perS = fmt.Sprintf("%.0f op/s", latest.okPerS)
 	if latest.p99 == 0 && latest.okPerS > 0 { // Some load tools print only mean latencies, so there is no p99.
 		p99 = "-"
 	}
 	if m.baseline != nil {
-		p99Ratio = quantity.Digits(ratio(latest.p99, m.baseline.p99)) + "x"
-		rateRatio = fmt.Sprintf("%.0f%%", 100*ratio(latest.okPerS, m.baseline.okPerS))
+		p99Ratio = quantity.Digits(safeRatio(latest.p99, m.baseline.p99)) + "x"
+		rateRatio = fmt.Sprintf("%.0f%%", 100*safeRatio(latest.okPerS, m.baseline.okPerS))
 	}
 	return p99, p99Ratio, perS, rateRatio
 }
@@ -356,7 +356,7 @@ func (m *Model) drawCharts(s *canvas, lines int) {
 	maxP99 := 0.0
 	maxRate := 0.0
 	from := 0
-	for _, p := range m.points {
+	for _, p := range m.loadPoints {
 		to := m.columnAt(s, p.at)
 		for i := min(from, to); i <= to; i++ { // Keep the worst value in each column.
 			p99[i] = max(p.p99, zeroIfNaN(p99[i]))
@@ -407,11 +407,11 @@ func (m *Model) drawLabelledChart(s *canvas, lines []string, name, value, baseli
 		r := s.newRow()
 		switch {
 		case i == 0:
-			r.cell(faint, " "+name, 6).cell(bold, value, 10).cell(plain, baselineRatio, s.gutter-17).add(plain, " ")
+			r.addCell(faintStyle, " "+name, 6).addCell(boldStyle, value, 10).addCell(plainStyle, baselineRatio, s.gutterWidth-17).add(plainStyle, " ")
 		case i == 1 && baselineRatio != "":
-			r.cell(faint, "      of baseline", s.gutter)
+			r.addCell(faintStyle, "      of baseline", s.gutterWidth)
 		default:
-			r.cell(plain, "", s.gutter)
+			r.addCell(plainStyle, "", s.gutterWidth)
 		}
 		s.addRow(r.addGlyphs(chartStyle, strings.TrimRight(l, " ")))
 	}
@@ -420,8 +420,8 @@ func (m *Model) drawLabelledChart(s *canvas, lines []string, name, value, baseli
 // drawOperationCounts draws the number of operations by outcome, and the state of the live consistency check.
 func (m *Model) drawOperationCounts(s *canvas) {
 	p := m.load
-	r := s.newRow().add(faint, " ops  ").add(plain, fmt.Sprintf("%d ok  %d failed  ", p.OK, p.Failed))
-	style := plain
+	r := s.newRow().add(faintStyle, " ops  ").add(plainStyle, fmt.Sprintf("%d ok  %d failed  ", p.OK, p.Failed))
+	style := plainStyle
 	if p.Unknown > 0 {
 		style = warningStyle
 	}
@@ -430,7 +430,7 @@ func (m *Model) drawOperationCounts(s *canvas) {
 	case m.violation != "":
 		r.add(badStyle, "  ✗ "+m.violation)
 	case p.Checked > 0:
-		r.add(goodStyle, "  ✓").add(plain, fmt.Sprintf(" %d checked, no violation", p.Checked))
+		r.add(goodStyle, "  ✓").add(plainStyle, fmt.Sprintf(" %d checked, no violation", p.Checked))
 	}
 	s.addRow(r)
 }
@@ -449,13 +449,13 @@ func (m *Model) drawActiveFaults(s *canvas, lines int) {
 		if len(s.rows) == end {
 			break
 		}
-		r := s.newRow().add(badStyle, " ▼ "+f.ID+" "+f.Kind).add(plain, " on "+f.nodes+": "+f.requested)
+		r := s.newRow().add(badStyle, " ▼ "+f.ID+" "+f.Kind).add(plainStyle, " on "+f.nodes+": "+f.requestedParams)
 		if 2*len(activeFaults) <= lines {
 			s.addRow(r)
-			r = s.newRow().add(plain, "  ")
+			r = s.newRow().add(plainStyle, "  ")
 		}
 		mark := "…"
-		style := faint
+		style := faintStyle
 		measurement := "not measured yet"
 		switch f.verified {
 		case run.BitYes:
@@ -471,10 +471,10 @@ func (m *Model) drawActiveFaults(s *canvas, lines int) {
 			style = warningStyle
 			measurement = f.measurement
 		}
-		s.addRow(r.add(style, " "+mark).add(plain, " "+measurement))
+		s.addRow(r.add(style, " "+mark).add(plainStyle, " "+measurement))
 	}
 	if activeFaults == nil {
-		s.addRow(s.newRow().add(faint, " no active fault"+m.describeNextFault(s)))
+		s.addRow(s.newRow().add(faintStyle, " no active fault"+m.describeNextFault(s)))
 	}
 	for len(s.rows) < end {
 		s.addRow(s.newRow())
@@ -493,40 +493,40 @@ func (m *Model) describeNextFault(s *canvas) string {
 		return ""
 	}
 	return fmt.Sprintf("; next in %.0fs: %s %s on %s: %s",
-		(next.Start - s.now).Seconds(), next.ID, next.Kind, next.nodes, next.requested)
+		(next.Start - s.now).Seconds(), next.ID, next.Kind, next.nodes, next.requestedParams)
 }
 
 // drawNodeTable draws a header and a row for each node, up to the given number of lines.
 func (m *Model) drawNodeTable(s *canvas, lines int) {
 	const nameWidth, roleWidth, metricWidth, marksWidth = 6, 10, 11, 16
 	var shown []*column
-	for i := range columns {
-		has := slices.ContainsFunc(m.nodes, func(n *node) bool { _, known := columns[i].value(m, n); return known })
+	for i := range nodeColumns {
+		has := slices.ContainsFunc(m.nodes, func(n *node) bool { _, known := nodeColumns[i].value(m, n); return known })
 		if has && nameWidth+roleWidth+metricWidth*(len(shown)+1)+marksWidth <= s.width {
-			shown = append(shown, &columns[i])
+			shown = append(shown, &nodeColumns[i])
 		}
 	}
-	head := s.newRow().cell(faint, " node", nameWidth).cell(faint, "role", roleWidth)
+	head := s.newRow().addCell(faintStyle, " node", nameWidth).addCell(faintStyle, "role", roleWidth)
 	for _, c := range shown {
-		head.cell(faint, c.title, metricWidth)
+		head.addCell(faintStyle, c.title, metricWidth)
 	}
 	s.addRow(head)
 	for _, n := range m.nodes[:lines] {
-		style := plain
+		style := plainStyle
 		nodeRole := m.role(n)
 		switch nodeRole {
 		case "leader":
-			style = bold
+			style = boldStyle
 		case "down", "frozen":
 			style = badStyle
 		}
-		r := s.newRow().cell(plain, " "+n.name, nameWidth).cell(style, nodeRole, roleWidth)
+		r := s.newRow().addCell(plainStyle, " "+n.name, nameWidth).addCell(style, nodeRole, roleWidth)
 		for _, c := range shown {
 			text, anomalous := m.formatCell(c, n)
 			if anomalous {
-				r.cell(warningStyle, text+" ▲", metricWidth)
+				r.addCell(warningStyle, text+" ▲", metricWidth)
 			} else {
-				r.cell(plain, text, metricWidth)
+				r.addCell(plainStyle, text, metricWidth)
 			}
 		}
 		for _, f := range m.faults {
@@ -545,26 +545,26 @@ func (f *fault) affects(node string) bool {
 
 // keyHints returns the row that lists the keyboard commands.
 func (m *Model) keyHints(s *canvas) *row {
-	heal := faint
+	heal := faintStyle
 	if slices.ContainsFunc(m.faults, func(f *fault) bool { return f.state == faultActive }) {
-		heal = plain
+		heal = plainStyle
 	}
-	hold := faint
+	hold := faintStyle
 	holdLabel := " hold  "
 	if m.phase != "" {
-		hold = plain
+		hold = plainStyle
 	}
 	if m.heldPhase != "" {
 		holdLabel = " resume  "
 	}
-	return s.newRow().add(bold, " q").add(plain, " quit  ").add(bold, "h").add(heal, " heal now  ").add(bold,
-		"space").add(hold, holdLabel).add(bold, "?").add(plain, " help")
+	return s.newRow().add(boldStyle, " q").add(plainStyle, " quit  ").add(boldStyle, "h").add(heal, " heal now  ").add(boldStyle,
+		"space").add(hold, holdLabel).add(boldStyle, "?").add(plainStyle, " help")
 }
 
 // Help renders the help screen in at most height lines of at most width columns.
 func Help(width, height int) string {
 	s := &canvas{width: width, height: height}
-	addEntry := func(key, text string) { s.addRow(s.newRow().cell(bold, " "+key, 12).add(plain, text)) }
+	addEntry := func(key, text string) { s.addRow(s.newRow().addCell(boldStyle, " "+key, 12).add(plainStyle, text)) }
 	addEntry("q, Ctrl-C", "stop the run: heal, save and check the results; exit code 130")
 	addEntry("h", "heal the active faults now; later faults are still injected.")
 	addEntry("", "The run deviates from its scenario and ends inconclusive")
@@ -577,7 +577,7 @@ func Help(width, height int) string {
 	addEntry("rate", "throughput: successful operations in the last second")
 	addEntry("✓ ✗ ?", "fault verified by its probe, not verified, not measured")
 	addEntry("▲", "more than three times the baseline value")
-	for _, c := range columns {
+	for _, c := range nodeColumns {
 		addEntry(c.title, c.doc)
 	}
 	return strings.Join(s.rows[:min(len(s.rows), height)], "\n")
