@@ -13,7 +13,6 @@ import (
 )
 
 // stackFileName is the name of the memfd that receives crash stack traces.
-
 const stackFileName = "brownout-crash"
 
 // stackFD is the descriptor of the file that receives crash stack traces. Helper processes and the re-executed program
