@@ -72,8 +72,8 @@ func Refused(err error) bool {
 	return ok
 }
 
-// LoginRefused returns the error for a server that rejects the credentials, or requires missing ones. answer is the
-// server's reply.
+// LoginRefused returns the error for a server that rejects the credentials, or that requires a login when none is
+// configured. The error quotes serverReply.
 func (a *Access) LoginRefused(addr, serverReply string) error {
 	e := &RefusedError{What: addr + " refused the login (" + serverReply + ")"}
 	switch l := a.Login(); {
