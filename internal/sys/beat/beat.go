@@ -74,7 +74,7 @@ func Ticks(period, phase time.Duration) (c <-chan time.Time, stop func()) {
 // Number returns the sequence number of a tick. Tickers with the same period and phase return the same number.
 func (t *Ticker) Number(tick time.Time) int64 { return int64(tick.Sub(epoch) / t.period) }
 
-// scheduleAfter sets t.due to the first tick time after now.
+// scheduleAfter sets t.nextTick to the first tick time after now.
 func (t *Ticker) scheduleAfter(now time.Duration) {
 	t.nextTick = (now-t.phase+t.period)/t.period*t.period + t.phase
 }
