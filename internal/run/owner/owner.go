@@ -18,7 +18,8 @@ import (
 
 type user struct{ uid, gid int }
 
-// sudoUser returns the user who ran sudo. It returns false unless this process runs as root on that user's behalf.
+// lookupSudoUser returns the user who ran sudo. It returns false unless this process runs as root on that user's
+// behalf.
 func sudoUser() (user, bool) {
 	uid, uidErr := strconv.ParseUint(os.Getenv("SUDO_UID"), 10, 32)
 	gid, gidErr := strconv.ParseUint(os.Getenv("SUDO_GID"), 10, 32)
@@ -62,7 +63,8 @@ func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 		return nil, err
 	}
 	if u, ok := sudoUser(); ok && uidOf(file) == u.uid && file.Mode()&fs.ModeSymlink == 0 {
-		return os.OpenFile(path, flag&^os.O_CREATE, perm) // in a sticky directory, no other user can replace it
+		// safe: in a sticky directory, no other user can replace the file
+		return os.OpenFile(path, flag&^os.O_CREATE, perm)
 	}
 	return nil, fmt.Errorf("%w: it belongs to user %d and is in a sticky directory, which the host's fs.protected_* "+
 		"sysctls guard even against root; remove it, or choose another path", err, uidOf(file))

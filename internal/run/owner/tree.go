@@ -11,12 +11,13 @@ import (
 	"syscall"
 )
 
-// adoptedDirs maps the absolute path of each directory passed to [Adopt] to its *os.Root. [Release] works on the open
-// directory, even if the path has since come to name another one. The code that removes an entry must close its root.
+// adoptedDirs maps the absolute path of each directory passed to [Adopt] to its open *os.Root. [Release] works on the
+// open directory, even if the path has since been made to refer to another directory. The code that removes an entry
+// must close the entry's root.
 var adoptedDirs sync.Map
 
-// Adopt declares that everything in dir is this command's output, so that [Release] later gives it to the user who ran
-// sudo.
+// Adopt declares that everything in dir is this command's output, so that [Release] later transfers its ownership to
+// the user who ran sudo.
 func Adopt(dir string) error {
 	if _, ok := sudoUser(); !ok {
 		return nil
@@ -66,6 +67,7 @@ func Release(dir string) error {
 	return nil
 }
 
+// An inode identifies a file by its device and inode number, and holds its number of hard links.
 type inode struct{ device, number, links uint64 }
 
 // A chownWalker changes the owner of the files in one directory tree.
@@ -124,7 +126,7 @@ func (w *chownWalker) chownEntry(dir *os.Root, name string) error {
 }
 
 // chmodAndChown changes the owner of the file that st describes, clears its setuid and setgid bits, and adds the
-// permissions in access. It fails if name has come to refer to another file.
+// permission bits in access. It fails if name has been replaced by another file since st was read.
 func (w *chownWalker) chmodAndChown(dir *os.Root, name string, st fs.FileInfo, access fs.FileMode) error {
 	f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
