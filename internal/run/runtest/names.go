@@ -1,4 +1,5 @@
-// Package runtest checks the writers of a run's files against the tables in package run.
+// Package runtest has test helpers for code that writes a run's files, such as a check of metric names against the
+// tables in package run.
 package runtest
 
 import (
@@ -9,8 +10,9 @@ import (
 )
 
 var (
-	digitsPattern       = regexp.MustCompile(`\d+`)
-	targetPrefixPattern = regexp.MustCompile(`^\w+: `) // matches a prefix such as "etcd: " in the Doc of a target-specific metric
+	digitsPattern = regexp.MustCompile(`\d+`)
+	// targetPrefixPattern matches a prefix such as "etcd: ", which marks the Doc of a target-specific metric.
+	targetPrefixPattern = regexp.MustCompile(`^\w+: `)
 )
 
 // Names fails the test unless values, which holds all metrics of one source, has exactly the names that [run.Metrics]
