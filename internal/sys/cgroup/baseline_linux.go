@@ -6,15 +6,16 @@ import (
 	"strconv"
 )
 
-// A Baseline holds a group's permanent limits; 0 is no limit.
+// A Baseline holds a group's permanent resource limits, which apply when no fault lowers them. A value of 0 means no
+// limit.
 type Baseline struct {
 	CPUs        float64
 	MemoryBytes int64
 	Pids        int64
 }
 
-// SetBaseline applies limits that later calls on g can lower but not raise: lifting a CPU quota or a memory limit
-// returns to them. Call it before g is shared.
+// SetBaseline applies limits that later calls on g can lower but not raise. Clearing a CPU quota or a memory limit
+// restores the baseline's limit. Call SetBaseline before other goroutines use g.
 func (g *Group) SetBaseline(b Baseline) error {
 	if b.CPUs > 0 {
 		q, err := QuotaFor(100*b.CPUs, DefaultPeriod)
@@ -44,7 +45,7 @@ func (g *Group) SetBaseline(b Baseline) error {
 	return nil
 }
 
-// AtOwnQuota reports whether the group has the CPU quota of its [Baseline], and no lower one.
+// AtOwnQuota reports whether the group has a [Baseline] CPU quota, and its current quota equals that baseline.
 func (g *Group) AtOwnQuota() bool {
 	if g.baseQuota == (Quota{}) {
 		return false
@@ -53,7 +54,7 @@ func (g *Group) AtOwnQuota() bool {
 	return err == nil && q == g.baseQuota
 }
 
-// A View is a group's directory in one hierarchy.
+// A View describes a group's directory in one cgroup hierarchy, from which a program can read the group's limits.
 type View struct {
 	Path        string
 	Controllers []string // the controllers of a v1 hierarchy; nil on v2

@@ -154,15 +154,15 @@ func readIntWith(files *proc.Reader, file string) (int64, error) {
 	return n, nil
 }
 
-// Bounds of a group's CPU weight, in v1's unit.
+// Minimum, default and maximum CPU weight of a group, in the unit of cgroup v1's cpu.shares.
 const (
 	MinShares     = 2
 	DefaultShares = 1024
 	MaxShares     = 262144
 )
 
-// SetCPUShares sets the group's CPU weight among its siblings, in v1's unit (default 1024). On v2 it sets the nearest
-// weight from 1 to 10000.
+// SetCPUShares sets the group's CPU weight relative to its siblings, in the unit of cgroup v1's cpu.shares (default
+// 1024). On v2, it converts the value to a cpu.weight from 1 to 10000.
 func (g *Group) SetCPUShares(shares int) error {
 	defer g.beginChange()()
 	if shares < MinShares || shares > MaxShares {
@@ -226,7 +226,7 @@ func (g *Group) SetCPUBurst(burst time.Duration) error {
 	return nil
 }
 
-// SetCPUs lets the group run on a list of CPUs only, as in "0" or "0-2,4".
+// SetCPUs restricts the group to the CPUs in a cpuset list, such as "0" or "0-2,4".
 func (g *Group) SetCPUs(list string) error {
 	defer g.beginChange()()
 	dir, version, err := g.Dir("cpuset")
@@ -236,7 +236,7 @@ func (g *Group) SetCPUs(list string) error {
 	if err := write(filepath.Join(dir, "cpuset.cpus"), list); err != nil {
 		return fmt.Errorf("pin group %s to CPUs %s: %w", g.name, list, err)
 	}
-	if version == 2 { // v2 accepts any list, so read the effective list from another file
+	if version == 2 { // v2 accepts any list, so verify it by reading the effective list
 		got, err := g.CPUs()
 		if err != nil {
 			return err

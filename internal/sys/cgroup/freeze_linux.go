@@ -20,10 +20,10 @@ type Freezer struct {
 	g       *Group
 }
 
-// Freezer returns the freezer of a version, or an error matching [errors.ErrUnsupported].
+// Freezer returns the group's freezer for a cgroup version (1 or 2), or an error matching [errors.ErrUnsupported].
 //
-// Every v2 hierarchy has a freezer since Linux 5.2, even on hybrid hosts. Prefer it: a process frozen by v1 ignores
-// SIGKILL until it is thawed, so it survives if brownout is killed meanwhile.
+// Every v2 hierarchy has a freezer since Linux 5.2, even on hybrid hosts. Prefer the v2 freezer: a process frozen by v1
+// ignores SIGKILL until it is thawed, so it survives if brownout is killed meanwhile.
 func (g *Group) Freezer(version int) (*Freezer, error) {
 	switch version {
 	case 2:
@@ -52,8 +52,8 @@ func (g *Group) Freezer(version int) (*Freezer, error) {
 	return nil, fmt.Errorf("freezer of cgroup v%d: no such version", version)
 }
 
-// Freeze stops every process in and below the group, by v2 if available, and returns when all are frozen. On error it
-// thaws them.
+// Freeze stops every process in the group and its descendants, and returns when all are frozen. It uses the v2 freezer
+// if available. On error it thaws the processes.
 func (g *Group) Freeze(ctx context.Context) error {
 	f, err := g.preferredFreezer()
 	if err != nil {
@@ -84,8 +84,9 @@ func (f *Freezer) Freeze(ctx context.Context) error {
 	return f.FreezeOr(ctx, func() bool { return false })
 }
 
-// FreezeOr is like Freeze, but also returns, leaving the freeze on, when enough returns true. The caller uses enough to
-// report that the remaining tasks cannot run: a task in uninterruptible sleep freezes only when it leaves the kernel.
+// FreezeOr is like [Freezer.Freeze], but also returns as soon as stopWaiting returns true, with the freeze still in
+// place. A task in uninterruptible sleep freezes only when it leaves the kernel, so the caller can use stopWaiting to
+// report that the remaining tasks cannot run anyway.
 func (f *Freezer) FreezeOr(ctx context.Context, enough func() bool) error {
 	err := f.setFrozen(ctx, true, enough)
 	if err != nil {
@@ -134,7 +135,7 @@ func (f *Freezer) setFrozen(ctx context.Context, frozen bool, enough func() bool
 // group frozen through its parent counts as frozen.
 func (f *Freezer) Frozen() (bool, error) { return f.FrozenBy(nil) }
 
-// FrozenBy is [Freezer.Frozen] for frequent polling: files keeps the file open.
+// FrozenBy is like [Freezer.Frozen], but reads through files, which keeps the file open for frequent polling.
 func (f *Freezer) FrozenBy(files *proc.Reader) (bool, error) {
 	if f.Version == 2 {
 		b, err := files.Read(filepath.Join(filepath.Dir(f.file), "cgroup.events"))
@@ -144,12 +145,13 @@ func (f *Freezer) FrozenBy(files *proc.Reader) (bool, error) {
 	return string(bytes.TrimSpace(b)) == "FROZEN", err
 }
 
-// FrozenBy reports whether the group is frozen by the v1 or the v2 freezer. It fails if neither can be read.
+// FrozenBy reports whether the group is frozen by the v1 or the v2 freezer. It reads through files, which keeps the
+// files open for frequent polling. It fails if the state of neither freezer can be read.
 func (g *Group) FrozenBy(files *proc.Reader) (frozen bool, err error) {
 	err = errors.ErrUnsupported
 	for _, f := range []Freezer{{2, g.v2Path() + "/cgroup.freeze", g}, {1, g.v1Path("freezer") + "/freezer.state", g}} {
 		if filepath.Dir(f.file) == "/" {
-			continue // no hierarchy of this version
+			continue // the host has no hierarchy of this cgroup version
 		}
 		if isFrozen, e := f.FrozenBy(files); e == nil {
 			frozen = frozen || isFrozen

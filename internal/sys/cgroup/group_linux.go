@@ -26,9 +26,9 @@ import (
 // A Group is a cgroup that has the same name in every writable hierarchy.
 //
 // On v2 a group that has children must hold no processes itself (the "no internal processes" rule), so put processes
-// into leaves only. The same layout works on v1.
+// only into groups without children. The same layout works on v1.
 //
-// Methods may be called concurrently; the kernel orders them.
+// Methods may be called concurrently; the kernel serializes the operations.
 type Group struct {
 	host      *Host
 	parent    *Group // the group whose Child method created this one; nil otherwise
@@ -40,7 +40,8 @@ type Group struct {
 	changeMu   sync.Mutex // held while a setting is changed; guards numChanges
 	numChanges int
 
-	baseQuota  Quota // see SetBaseline; zero without one
+	baseQuota Quota // the permanent CPU quota from SetBaseline; zero if there is none
+	// baseMemory is the permanent memory limit from SetBaseline in bytes, or 0 if there is none.
 	baseMemory int64
 }
 
@@ -48,11 +49,11 @@ type Group struct {
 type groupDir struct {
 	path          string
 	hierarchy     *hierarchy
-	viaContainerd bool // containerd/cgroups manages this directory
+	viaContainerd bool // true if the containerd/cgroups library manages this directory
 }
 
-// Create creates a group named "bo-<id>", or "bo-<id>/n1" with its parents. The error matches [os.ErrExist] if the
-// group exists. On error the last element of name is removed again.
+// Create creates a group with a name such as "bo-<id>" or "bo-<id>/n1", including any missing parents. The error
+// matches [os.ErrExist] if the group exists. If the creation fails, the group's own directories are removed again.
 func (h *Host) Create(name string) (*Group, error) {
 	g, err := h.newGroup(name)
 	if err != nil {
@@ -194,7 +195,7 @@ func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
 				ss = append(ss, cgroup1.NewPids(root))
 			case "blkio":
 				ss = append(ss, cgroup1.NewBlkio(root))
-			case "cpuset": // copies the parent's CPUs and memory nodes, without which no process can join
+			case "cpuset": // NewCpuset copies the parent's CPUs and memory nodes, without which no process can join
 				ss = append(ss, cgroup1.NewCpuset(root))
 			}
 		}
@@ -442,12 +443,13 @@ func (g *Group) Pids() ([]int, error) {
 	return slices.Compact(all), nil
 }
 
-// PidsBy is [Group.Pids] for frequent polling. It reads one hierarchy, so all must hold the same processes.
+// PidsBy is like [Group.Pids], but reads through files, which keeps the file open for frequent polling. It reads only
+// one hierarchy, so the group must hold the same processes in all hierarchies.
 func (g *Group) PidsBy(files *proc.Reader) ([]int, error) {
 	dir := cmp.Or(g.v2Path(), g.dirs[0].path)
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil || st.Nlink != 2 {
-		return g.Pids() // the group has child groups
+		return g.Pids() // the group has child groups, or its directory cannot be read
 	}
 	ps, err := readPids(files, filepath.Join(dir, "cgroup.procs"))
 	if err != nil {
@@ -486,7 +488,7 @@ func (g *Group) Kill() error {
 	}
 	var errs []error
 	seen := map[int]bool{}
-	for range 100 { // bounded; Delete retries if processes fork faster than they are killed
+	for range 100 { // limit the rounds; Delete retries if processes fork faster than they are killed
 		ps, err := g.Pids()
 		if err != nil {
 			return err
@@ -552,8 +554,9 @@ func (g *Group) contains(pid int) (bool, error) {
 // DeleteWithin is the timeout of [Group.Delete], unless its context ends earlier.
 const DeleteWithin = 5 * time.Second
 
-// Delete kills the group's processes and removes it with its descendants. It thaws them first, since processes frozen
-// by v1 ignore SIGKILL. A missing group is not an error. The error lists what remains when ctx or [DeleteWithin] ends.
+// Delete kills the group's processes and removes the group with its descendants. It thaws the processes first, since
+// processes frozen by v1 ignore SIGKILL. A missing group is not an error. If ctx ends or [DeleteWithin] passes first,
+// the error lists the directories that remain.
 func (g *Group) Delete(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, DeleteWithin)
 	defer cancel()
@@ -574,7 +577,8 @@ func (g *Group) Delete(ctx context.Context) error {
 	}
 }
 
-// restoreTop moves a container's processes back from [Leaf] if g was the last top-level group.
+// restoreContainerCgroup moves a container's processes back from [Leaf] to the container's top cgroup, if g was the
+// last top-level group.
 func (g *Group) restoreTop() error {
 	if !g.isTopLevel() {
 		return nil
@@ -585,12 +589,14 @@ func (g *Group) restoreTop() error {
 	return nil
 }
 
-// removeDirs tries to remove every directory, deepest first.
+// removeDirs tries to remove the directories of the group and its descendants, deepest first. left is the number of
+// directories that it could not remove.
 func (g *Group) removeDirs() (left int, err error) {
 	var errs []error
 	for _, d := range g.dirs {
 		for _, sub := range slices.Backward(subtreeDirs(d.path)) {
-			// rmdir(2) itself: os.Remove would try unlink first, os.RemoveAll the files inside.
+			// Call rmdir(2) directly. os.Remove would try unlink first, and os.RemoveAll would try to delete the files
+			// inside.
 			if err := unix.Rmdir(sub); err != nil && !errors.Is(err, unix.ENOENT) {
 				errs = append(errs, &os.PathError{Op: "remove", Path: sub, Err: err})
 			}
@@ -631,8 +637,8 @@ func sleepContext(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// write writes a value to a cgroup file in one call. Unlike [os.WriteFile], it does not create the file, because that
-// would succeed silently in a directory that is not a cgroup.
+// writeCgroupFile writes a value to a cgroup file in one call. Unlike [os.WriteFile], it does not create the file,
+// because that would succeed silently in a directory that is not a cgroup.
 func write(file, value string) error {
 	f, err := os.OpenFile(file, os.O_WRONLY, 0)
 	if err != nil {

@@ -202,8 +202,8 @@ func TestCreateMakesTheDirectoriesThatPlanReturns(t *testing.T) {
 	}
 }
 
-// TestChildOfThreadThatJoinedGroupIsInGroup does what a node's init process does to start its target inside the limits
-// while it stays outside of them itself.
+// TestChildOfThreadThatJoinedCgroupStartsInThatCgroup moves a single thread into a cgroup and starts a process from it.
+// A node's init process does the same, so that its child is subject to the cgroup's limits while init itself is not.
 func TestChildOfThreadThatJoinedGroupIsInGroup(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)

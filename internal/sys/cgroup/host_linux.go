@@ -30,7 +30,7 @@ func Discover() (*Host, error) {
 	}
 	own, err := os.ReadFile("/proc/self/cgroup")
 	if errors.Is(err, os.ErrNotExist) {
-		return &Host{kernel: realKernel{}}, nil // kernel without cgroups
+		return &Host{kernel: realKernel{}}, nil // the kernel was built without cgroups
 	}
 	if err != nil {
 		return nil, fmt.Errorf("discover cgroups: %w", err)
@@ -92,8 +92,9 @@ func (realKernel) controllers(dir string) ([]string, error) {
 // Mode returns the cgroup versions in use; "" if there are none.
 func (h *Host) Mode() Mode { return h.mode }
 
-// Controllers lists the controllers, sorted, as "cpu:v1", with ":ro" if read-only. A v2 hierarchy without controllers,
-// which can still freeze, kill and report pressure, is "unified:v2".
+// Controllers returns a sorted list of the host's controllers. Each entry has the form "cpu:v1", followed by ":ro" if
+// the hierarchy is read-only. A v2 hierarchy without controllers is listed as "unified:v2", since it can still freeze,
+// kill and report pressure.
 func (h *Host) Controllers() []string {
 	var cs []string
 	for _, hi := range h.hierarchies {
@@ -113,8 +114,8 @@ func (h *Host) Controllers() []string {
 	return cs
 }
 
-// Controller locates a writable controller. Otherwise the error matches [errors.ErrUnsupported] and names a remedy.
-// "blkio" (v1) and "io" (v2) are synonyms.
+// Controller returns the location of the named controller. If the controller is missing or read-only, the error matches
+// [errors.ErrUnsupported] and names a remedy. "blkio" (v1) and "io" (v2) are synonyms.
 func (h *Host) Controller(name string) (Controller, error) {
 	alias := map[string]string{"blkio": "io", "io": "blkio"}[name]
 	for _, hi := range h.hierarchies {
@@ -168,7 +169,8 @@ func (h *Host) v1Hierarchy(controller string) *hierarchy {
 	return nil
 }
 
-// Plan returns the directories that Create would make for name, so that they can be journaled first.
+// Plan returns the directories that [Host.Create] would create for name, so that the caller can record them in a
+// journal first.
 func (h *Host) Plan(name string) []string {
 	var dirs []string
 	for _, hi := range h.hierarchies {
@@ -179,7 +181,8 @@ func (h *Host) Plan(name string) []string {
 	return dirs
 }
 
-// List returns the names of all top-level brownout cgroups in any hierarchy, from any process.
+// List returns the names of brownout's top-level cgroups in all hierarchies, including those that other processes
+// created.
 func (h *Host) List() ([]string, error) {
 	var names []string
 	var errs []error

@@ -22,7 +22,7 @@ type Found struct {
 // Pids returns the processes of the cgroup and of those below it.
 func (f *Found) Pids() ([]int, error) { return f.group.Pids() }
 
-// shortContainerIDLen is the length to which container runtimes abbreviate an id.
+// shortContainerIDLen is the length to which container runtimes abbreviate a container ID.
 const shortContainerIDLen = 12
 
 // Find opens a cgroup by its directory, by its path in /proc/PID/cgroup, by the name of a systemd unit, or by the id of
@@ -81,7 +81,8 @@ func (h *Host) findByUnitOrContainer(name string) (paths []string) {
 		for _, at := range subtreeDirs(hi.dir) {
 			base := filepath.Base(at)
 			path := filepath.Join(hi.root, strings.TrimPrefix(at, hi.dir))
-			id := base[strings.LastIndexByte(base, '-')+1:] // as in docker-ID.scope
+			// extract the container ID from a name such as docker-ID.scope
+			id := base[strings.LastIndexByte(base, '-')+1:]
 			matches := base == name || base == name+".service" || base == name+".scope" ||
 				(isID && strings.HasPrefix(id, name) && !strings.Contains(base, "conmon"))
 			if matches && at != hi.dir &&
@@ -93,15 +94,15 @@ func (h *Host) findByUnitOrContainer(name string) (paths []string) {
 	return paths
 }
 
-// Limits are the lowest limits of a process's cgroups and their ancestors.
+// Limits holds the lowest CPU and memory limits among a process's cgroups and their ancestors.
 type Limits struct {
 	CPU    float64 // percent of one CPU; 0 means no limit
 	Memory int64   // bytes; 0 means no limit
 }
 
-// Of opens the cgroups of a process, whose paths may differ between hierarchies. For the CPU controller it opens the
-// ancestor with the lowest quota, which counts the throttling. The reader is nil if the process is in no cgroup but the
-// root.
+// Of returns a reader for the cgroups of a process, and their limits. The cgroups' paths may differ between
+// hierarchies. For the CPU controller, the reader uses the ancestor with the lowest quota, because that ancestor counts
+// the throttling. The reader is nil if the process is only in root cgroups.
 func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
 	b, err := proc.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
 	if err != nil {
@@ -154,7 +155,8 @@ func quotaPercent(dir string) float64 {
 	return 0
 }
 
-// isRoot reports whether a cgroup is the host's root. The root of a cgroup namespace is not.
+// isHostRootCgroup reports whether a cgroup is the host's root cgroup. It returns false for the root of a cgroup
+// namespace.
 func isRoot(dir string, version int) bool {
 	if version == 1 {
 		_, err := os.Stat(filepath.Join(dir, "release_agent"))

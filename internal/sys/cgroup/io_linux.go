@@ -14,10 +14,11 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// An IOLimit is a group's per-second I/O limit on one block device, per direction; 0 is no limit.
+// An IOLimit holds a group's I/O limits on one block device, in bytes and operations per second. A value of 0 means no
+// limit.
 //
-// It covers direct I/O and the writeback of the group's own fsyncs. On v1, writeback by kernel threads, journal commits
-// included, is not attributed; on v2 it is, if the file system supports that (ext4, btrfs, xfs).
+// The limits cover direct I/O and the writeback that the group's own fsyncs cause. On v1, they do not cover writeback
+// by kernel threads, including journal commits. On v2 they do, if the file system supports that (ext4, btrfs, xfs).
 type IOLimit struct{ ReadBytes, WriteBytes, ReadOps, WriteOps int64 }
 
 // The v1 file names and v2 io.max keys of an IOLimit's values, in the order of its fields.
@@ -119,11 +120,13 @@ func (g *Group) IOLimit(dev uint64) (IOLimit, error) {
 
 // An IOAccount names the files in which the kernel counts a group's block I/O.
 type IOAccount struct {
-	Ops, Bytes string // file paths; the same file on v2
-	Asked      bool   // true if requests count when they are queued (v1), false if only when dispatched (v2)
+	Ops, Bytes string // paths of the files that count operations and bytes; the same file on v2
+	// Asked is true if the kernel counts requests when they are queued (v1), and false if it counts them only when they
+	// are dispatched (v2).
+	Asked bool
 }
 
-// IOAccount locates the group's I/O counters.
+// IOAccount returns the paths of the files that hold the group's block I/O counters.
 func (g *Group) IOAccount() (IOAccount, error) {
 	dir, version, err := g.ioDir()
 	if err != nil {
@@ -139,8 +142,8 @@ func (g *Group) IOAccount() (IOAccount, error) {
 	}, nil
 }
 
-// Account returns one counter of a device from an [IOAccount] file, by its v1 word (Read, Write) or v2 key (rios,
-// wbytes, ...); 0 if the device is not listed.
+// Account returns one counter of a device from the text of an [IOAccount] file, or 0 if the device is not listed.
+// v1Label is the counter's name on v1 (Read or Write), and v2Key is its name on v2 (rios, wbytes, ...).
 func Account(text string, dev uint64, word, key string) (int64, error) {
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)

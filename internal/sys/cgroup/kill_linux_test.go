@@ -10,7 +10,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A worker may exit together with its parent while Kill is inspecting it. That must not make Kill fail.
+// A process may exit while Kill is inspecting it, for example together with its parent. That must not make Kill fail.
 func TestKillRacesWithAnExit(t *testing.T) {
 	needs.Host(t, needs.Program("true")) // the virtual machine of "make vmtest" has no programs installed
 	empty := &Group{name: "bo-empty"}    // the group has no processes, so no signal is sent

@@ -17,11 +17,11 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Leaf is the cgroup that holds a container's own processes while runs are active.
+// Leaf is the name of the cgroup that holds a container's own processes while brownout runs are active.
 //
 // On v2, only the host's root cgroup may both hold processes and delegate controllers. A container's processes are in
-// its top cgroup, where brownout creates its groups. They therefore move to Leaf before the first run's group is
-// created, and back after the last one is deleted.
+// its top cgroup, where brownout creates its groups. The processes therefore move to Leaf before the first run's group
+// is created, and move back after the last run's group is deleted.
 const Leaf = Prefix + "init"
 
 // ownContainerRemedy is the remedy for a top cgroup whose processes brownout cannot move to [Leaf].
@@ -30,7 +30,8 @@ const ownContainerRemedy = "run brownout on the host, or in a container with its
 // moveTimeout bounds the wait for a group to become empty, since its processes may fork while they are being moved.
 const moveTimeout = 2 * time.Second
 
-// errControllersInUse means that the processes must stay in [Leaf], which is harmless.
+// errControllersInUse means that the container's processes must stay in [Leaf], because other cgroups still use the
+// delegated controllers. That is harmless.
 var errControllersInUse = errors.New("sibling cgroups that brownout did not create use controllers")
 
 // lockTop takes an exclusive file lock on the top cgroup of the v2 hierarchy, until unlock is called. top is nil if no
@@ -124,8 +125,8 @@ func (h *hierarchy) whyNotMovable() string {
 	return ""
 }
 
-// restore moves the processes back from [Leaf] to the top cgroup, unless a run's group still exists. The caller must
-// hold the lock of lockTop.
+// moveBackFromLeaf moves the processes back from [Leaf] to the top cgroup, unless a run's group still exists. The
+// caller must hold the lock of lockTop.
 func (h *hierarchy) restore() error {
 	leaf := filepath.Join(h.dir, Leaf)
 	if _, err := os.Stat(leaf); errors.Is(err, os.ErrNotExist) {
@@ -178,7 +179,7 @@ func moveAll(from, to string) error {
 		var stuck error
 		for _, pid := range ps {
 			if pid == 0 {
-				// This is briefly the case for a process that a container runtime starts for "exec".
+				// A process that a container runtime starts for "exec" is briefly invisible in this PID namespace.
 				stuck = errors.New("it contains a process of another PID namespace")
 				continue
 			}
@@ -199,7 +200,8 @@ func moveAll(from, to string) error {
 	}
 }
 
-// members lists the processes directly in a group. A process that is invisible in this PID namespace is listed as 0.
+// listMemberPIDs returns the processes that are directly in a group. A process that is invisible in this PID namespace
+// is listed as 0.
 func members(dir string) ([]int, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
 	if err != nil {

@@ -20,7 +20,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// TestRunsInAContainer runs itself again as a container's first process.
+// TestRunsInAContainer checks that a container's processes move to [Leaf] while brownout's groups exist, and move back
+// afterwards. It re-executes the test binary as the first process of a container.
 func TestRunsInAContainer(t *testing.T) {
 	if os.Getenv(inContainerEnv) != "" {
 		runContainerChecks(t)

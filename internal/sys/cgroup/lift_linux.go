@@ -1,7 +1,7 @@
 package cgroup
 
-// LiftCPUQuota removes the CPU quota, that of the [Baseline] too. The next change of the quota applies the baseline
-// again.
+// LiftCPUQuota removes the group's CPU quota, including the quota of the [Baseline]. The next change of the quota
+// applies the baseline again.
 func (g *Group) LiftCPUQuota() error {
 	defer g.beginChange()()
 	q, err := g.CPUQuota()

@@ -12,23 +12,25 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Memory is a group's memory usage and limit events.
+// A Memory holds a group's memory usage and the counts of its memory limit events.
 type Memory struct {
-	Usage    int64 // bytes, page cache included
-	Anon     int64 // anonymous bytes, reclaimable only by swap
-	File     int64 // reclaimable page cache bytes
+	Usage int64 // total usage in bytes, including the page cache
+	Anon  int64 // bytes of anonymous memory, which only swapping can reclaim
+	File  int64 // bytes of reclaimable page cache
+	// Hits is the number of times that the usage has reached the limit.
 	Hits     uint64
 	OOMKills uint64
-	UnderOOM bool // v1: a task is waiting for memory now
+	UnderOOM bool // true if a task is currently waiting for memory; set only on v1
 }
 
-// NoLimit means no memory limit.
+// NoLimit is the value of a memory limit that means unlimited.
 const NoLimit = int64(-1)
 
 // memoryDir returns the group's directory for the memory controller, and the cgroup version.
 func (g *Group) memoryDir() (dir string, version int, err error) { return g.Dir("memory") }
 
-// Memory reads the group's usage. Hits counts how often it reached its limit (v1 failcnt; v2 max and high events).
+// Memory reads the group's memory usage and limit events. [Memory.Hits] is memory.failcnt on v1, and the sum of the max
+// and high events on v2.
 func (g *Group) Memory() (Memory, error) {
 	dir, version, err := g.memoryDir()
 	if err != nil {
@@ -69,8 +71,9 @@ func (g *Group) Memory() (Memory, error) {
 	return m, err
 }
 
-// SetMemoryLimit limits the group to bytes without swap, or lifts the limit with [NoLimit]. If the kernel cannot
-// reclaim enough, v1 returns EBUSY and v2 kills. The limit never exceeds the [Baseline].
+// SetMemoryLimit limits the group's memory to the given number of bytes and keeps the group from swapping. [NoLimit]
+// removes the limit. If the kernel cannot reclaim enough memory, v1 returns EBUSY and v2 kills processes. The limit
+// never exceeds that of the [Baseline].
 func (g *Group) SetMemoryLimit(bytes int64) error {
 	defer g.beginChange()()
 	if g.baseMemory > 0 && (bytes == NoLimit || bytes > g.baseMemory) {
@@ -158,7 +161,7 @@ func (g *Group) memoryLimit(files *proc.Reader) (int64, error) {
 	return n, err
 }
 
-// SetOOMPause makes processes at the memory limit wait instead of being killed. It needs v1.
+// SetOOMPause sets whether processes that reach the memory limit wait instead of being killed. It requires cgroup v1.
 func (g *Group) SetOOMPause(on bool) error {
 	dir, version, err := g.memoryDir()
 	if err != nil {
@@ -180,7 +183,8 @@ func (g *Group) SetOOMPause(on bool) error {
 	return nil
 }
 
-// SetMemoryHigh throttles processes that allocate beyond bytes; [NoLimit] removes the threshold. It needs v2.
+// SetMemoryHigh throttles the group's processes when their memory usage exceeds the given number of bytes. [NoLimit]
+// removes the threshold. It requires cgroup v2.
 func (g *Group) SetMemoryHigh(bytes int64) error {
 	defer g.beginChange()()
 	dir, version, err := g.memoryDir()

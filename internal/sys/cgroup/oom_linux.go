@@ -2,14 +2,17 @@ package cgroup
 
 import "brownout/internal/sys/proc"
 
-// An OOM holds the counters that distinguish a kill at a group's own limit from one by the host or an outer group.
+// An OOM holds a group's out-of-memory counters. They distinguish a kill at the group's own memory limit from a kill
+// caused by the host or by an ancestor's limit.
 type OOM struct {
-	Kills   uint64 // number of the group's processes killed by any OOM killer
-	AtLimit uint64 // allocations that the group's own limit refused; v1 includes those that reclaim then satisfied
-	Limit   int64  // the group's own memory limit in bytes, or [NoLimit]
+	Kills uint64 // number of the group's processes killed by any OOM killer
+	// AtLimit is the number of allocations that the group's own limit refused. On v1, it includes allocations that
+	// succeeded after reclaim.
+	AtLimit uint64
+	Limit   int64 // the group's own memory limit in bytes, or [NoLimit]
 }
 
-// OOM reads the group's counters.
+// OOM reads the group's out-of-memory counters.
 func (g *Group) OOM(files *proc.Reader) (o OOM, err error) {
 	dir, version, err := g.memoryDir()
 	if err != nil {

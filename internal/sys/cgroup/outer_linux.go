@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// An OuterQuota is the CPU quota of this process's cgroup or of an ancestor, as a container or a CI job has.
+// An OuterQuota is a CPU quota that applies to brownout itself, such as that of a container or a CI job. It is set on
+// this process's cgroup or on an ancestor.
 type OuterQuota struct {
 	Dir   string
 	Quota Quota
@@ -27,7 +28,7 @@ func OuterQuotas() []OuterQuota {
 }
 
 func outerQuotas(mountinfo, own string) (out []OuterQuota) {
-	mounts, _ := parseMounts(mountinfo) // [Discover] reports these errors
+	mounts, _ := parseMounts(mountinfo) // ignore parse errors, which [Discover] reports
 	paths, _ := parseProcCgroup(own)
 	path, v1 := paths["cpu"]
 	version := 1
@@ -52,8 +53,9 @@ func outerQuotas(mountinfo, own string) (out []OuterQuota) {
 	return out
 }
 
-// Throttled returns two counters. Each grows by at least the time for which the quota stalls a thread: the throttled
-// time summed over CPUs, and the length of the periods that ended throttled. Both are 0 if they cannot be read.
+// Throttled returns two cumulative measures of throttling. overCPUs is the throttled time summed over all CPUs, and
+// periods is the total length of the quota periods that ended throttled. Each grows by at least the time for which the
+// quota stalls a thread. Both are 0 if they cannot be read.
 func (q OuterQuota) Throttled() (overCPUs, periods time.Duration) {
 	kv, _ := readFlatFile(nil, filepath.Join(q.Dir, "cpu.stat"))
 	overCPUs = time.Duration(kv["throttled_time"]) + time.Duration(kv["throttled_usec"])*time.Microsecond

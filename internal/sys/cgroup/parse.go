@@ -13,7 +13,7 @@ import (
 // A Mode identifies the cgroup versions that a host has mounted.
 type Mode string
 
-// Modes of a host.
+// The combinations of cgroup versions that a host can have.
 const (
 	V1     Mode = "v1"
 	V2     Mode = "v2"
@@ -95,14 +95,15 @@ func parseProcCgroup(text string) (map[string]string, error) {
 	return own, nil
 }
 
-// A hierarchy is one tree of groups.
+// A hierarchy is one mounted tree of cgroups: the v2 tree, or the v1 tree of some controllers.
 type hierarchy struct {
-	version             int
-	dir                 string // mount point, in which brownout creates its groups
-	controllers         []string
-	writable            bool
-	root                string // the group at dir, as seen from this process's cgroup namespace
-	containsThisProcess bool   // this process is in the cgroup at root, or in a descendant
+	version     int
+	dir         string // mount point, in which brownout creates its groups
+	controllers []string
+	writable    bool
+	// path of the cgroup that is mounted at dir, as seen from this process's cgroup namespace
+	root                string
+	containsThisProcess bool // this process is in the cgroup at root, or in a descendant
 }
 
 // isAtOrBelow reports whether group is root or a descendant of it. Both are paths in the format of /proc/PID/cgroup, in
@@ -120,7 +121,7 @@ func (h *hierarchy) delegatedControllers() []string {
 		func(c string) bool { return !slices.Contains(usedControllers, c) })
 }
 
-// A kernel provides the facts about a mount that mountinfo does not contain.
+// A cgroupFS provides the facts about a cgroup mount that mountinfo does not contain. Tests replace it with a fake.
 type kernel interface {
 	// version returns 1 or 2 for a directory that really is in a cgroup file
 	// system of that version, else 0.
@@ -149,7 +150,7 @@ func findHierarchies(ms []mount, own map[string]string, k kernel) ([]hierarchy, 
 			}
 			if len(h.controllers) == 0 || !slices.ContainsFunc(h.controllers,
 				func(c string) bool { return slices.Contains(usedControllers, c) }) {
-				continue // name=systemd, or no controller that brownout uses
+				continue // skip name=systemd and hierarchies without a controller that brownout uses
 			}
 		}
 		if k.version(m.point) != h.version {
@@ -168,7 +169,7 @@ func findHierarchies(ms []mount, own map[string]string, k kernel) ([]hierarchy, 
 		if h.version == 1 {
 			key = strings.Join(h.controllers, ",")
 		}
-		if at, dup := seen[key]; dup { // mounted twice: prefer the one that can be written to
+		if at, dup := seen[key]; dup { // the hierarchy is mounted twice, so prefer the writable mount
 			if !hs[at].writable && h.writable {
 				hs[at] = h
 			}
@@ -209,7 +210,8 @@ func parseFlat(b []byte) map[string]uint64 {
 	return kv
 }
 
-// parseCPUMax reads "max 100000" or "20000 100000", in µs. quota is negative for max.
+// parseCPUMax parses the text of cpu.max, such as "max 100000" or "20000 100000". Both results are in µs. quota is
+// negative if it is "max".
 func parseCPUMax(s string) (quota, period int64, err error) {
 	f := strings.Fields(s)
 	if len(f) != 2 {

@@ -113,11 +113,11 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// A fakeKernel implements the kernel interface from a recorded cgroup layout.
+// A fakeCgroupFS implements the cgroupFS interface from a recorded cgroup layout.
 type fakeKernel struct {
 	versions      map[string]int // cgroup version by directory; 0 if another mount hides the directory
 	readOnly      map[string]bool
-	v2Controllers string // cgroup.controllers at the top of v2
+	v2Controllers string // contents of cgroup.controllers in the top cgroup of the v2 hierarchy
 }
 
 func (k fakeKernel) version(dir string) int   { return k.versions[dir] }

@@ -11,18 +11,19 @@ import (
 const (
 	MinPeriod = time.Millisecond
 	MaxPeriod = time.Second
-	MinQuota  = time.Millisecond // CPU time per period
+	MinQuota  = time.Millisecond // smallest CPU time per period
 
-	// FairQuota is the smallest quota per period that throttles evenly: one bandwidth slice. With less, a task overruns
-	// by up to a timer tick and repays it over several periods, in stalls far longer than the period.
+	// FairQuota is the smallest quota per period that throttles evenly: one CFS bandwidth slice. With a smaller quota,
+	// a task overruns by up to a timer tick. The kernel then throttles it for several periods, so its stalls are far
+	// longer than the period.
 	FairQuota = 5 * time.Millisecond
 
-	DefaultPeriod = 100 * time.Millisecond // the kernel's default
+	DefaultPeriod = 100 * time.Millisecond // the kernel's default period
 )
 
-// A Quota is CPU time granted in each period.
+// A Quota is a CPU bandwidth limit: the CPU time that a group may use in each period.
 type Quota struct {
-	Quota  time.Duration // negative: no limit
+	Quota  time.Duration // CPU time per period; negative if there is no limit
 	Period time.Duration
 }
 
@@ -60,8 +61,8 @@ func QuotaFor(percent float64, period time.Duration) (Quota, error) {
 	return Quota{Quota: quota, Period: period}, nil
 }
 
-// Fair reports whether q throttles evenly. If not, the string explains why and suggests a period that does. See
-// [FairQuota].
+// Fair reports whether q is large enough to throttle evenly, without stalls that are far longer than its period. If
+// not, the string explains why and suggests a longer period. See [FairQuota].
 func (q Quota) Fair() (bool, string) {
 	if q.Quota < 0 || q.Quota >= FairQuota {
 		return true, ""

@@ -12,7 +12,7 @@ import (
 // the cgroup.
 type Reader struct{ statistics }
 
-// statistics are the read-only methods of a [Group].
+// A statsSource has the read-only methods of a [Group].
 type statistics interface {
 	StatBy(files *proc.Reader) (Stat, error)
 	PidsBy(files *proc.Reader) ([]int, error)

@@ -53,8 +53,8 @@ func (g *Group) beginChange() (endChange func()) {
 	}
 }
 
-// Threads returns the threads in the group of a v1 controller. ok is false on v2, where threads stay with their
-// process.
+// Threads returns the IDs of the group's threads in the v1 hierarchy of a controller. ok is false if the controller is
+// in v2, where all threads stay in their process's group.
 func (g *Group) Threads(controller string) (tids []int, ok bool) {
 	dir := g.v1Path(controller)
 	if dir == "" {

@@ -16,28 +16,32 @@ import (
 // A Stat is the cumulative usage of a group and its descendants. Counters that the host lacks are zero; see Has.
 type Stat struct {
 	Usage, User, System time.Duration // CPU time; the kernel estimates User and System from ticks
-	Periods             uint64        // CPU quota periods in which a task ran
-	Throttled           uint64        // periods that ended throttled
-	ThrottledTime       time.Duration // summed over CPUs; divide by the CPU count and the wall time for a fraction
-	MemoryBytes         uint64        // current usage, page cache included
-	OOMKills            uint64
-	ReadBytes           uint64 // block-layer bytes; v1 does not count writeback
-	WriteBytes          uint64
-	ReadOps, WriteOps   uint64
-	CPU, IO, Memory     proc.Pressure // v2 only, also on hybrid hosts; needs psi=1
-	Has                 Has
+	Periods             uint64        // number of CPU quota periods in which a task ran
+	Throttled           uint64        // number of CPU quota periods that ended throttled
+	// ThrottledTime is the throttled time summed over all CPUs. Divide it by the number of CPUs and the elapsed time to
+	// get a fraction.
+	ThrottledTime     time.Duration
+	MemoryBytes       uint64 // current memory usage, including the page cache
+	OOMKills          uint64
+	ReadBytes         uint64 // bytes read at the block layer; on v1, the I/O counters exclude writeback
+	WriteBytes        uint64
+	ReadOps, WriteOps uint64
+	// CPU, IO and Memory hold pressure stall information. They require a v2 hierarchy, which hybrid hosts have too, and
+	// the boot option psi=1.
+	CPU, IO, Memory proc.Pressure
+	Has             Has
 }
 
 // Has reports which parts of a [Stat] the host provides.
 type Has struct{ CPU, Throttling, Memory, IO, Pressure bool }
 
-// Stat reads the group's counters. A missing controller is not an error (see [Has]); a missing group is.
+// Stat reads the group's counters. A missing controller is not an error (see [Has]), but a missing group is.
 //
-// It reads a dozen small files, about 10 µs each. The Stat methods of containerd/cgroups read every file of every
-// controller, which is too slow for ten samples per second and node.
+// It reads a dozen small files, which take about 10 µs each. The Stat methods of containerd/cgroups read every file of
+// every controller, which is too slow for ten samples per second of each node.
 func (g *Group) Stat() (Stat, error) { return g.StatBy(nil) }
 
-// StatBy is [Group.Stat] for frequent polling: files keeps the files open.
+// StatBy is like [Group.Stat], but reads through files, which keeps the files open for frequent polling.
 func (g *Group) StatBy(files *proc.Reader) (Stat, error) {
 	var s Stat
 	if _, err := os.Lstat(g.dirs[0].path); err != nil {
@@ -101,7 +105,7 @@ func (g *Group) statCPU(files *proc.Reader, s *Stat) error {
 // CPUUsage reads only the group's CPU time, cheaply enough for hundreds of calls per second.
 func (g *Group) CPUUsage() (time.Duration, error) { return g.CPUUsageBy(nil) }
 
-// CPUUsageBy is [Group.CPUUsage] for frequent polling.
+// CPUUsageBy is like [Group.CPUUsage], but reads through files, which keeps the file open for frequent polling.
 func (g *Group) CPUUsageBy(files *proc.Reader) (time.Duration, error) {
 	if p := g.v1Path("cpuacct"); p != "" {
 		n, err := readIntWith(files, p+"/cpuacct.usage")
@@ -118,7 +122,7 @@ func (g *Group) CPUUsageBy(files *proc.Reader) (time.Duration, error) {
 // Throttling returns the group's total throttled time, summed over CPUs.
 func (g *Group) Throttling() (time.Duration, error) { return g.ThrottlingBy(nil) }
 
-// ThrottlingBy is [Group.Throttling] for frequent polling.
+// ThrottlingBy is like [Group.Throttling], but reads through files, which keeps the file open for frequent polling.
 func (g *Group) ThrottlingBy(files *proc.Reader) (time.Duration, error) {
 	if p := g.v1Path("cpu"); p != "" {
 		kv, err := readFlatFile(files, p+"/cpu.stat")
@@ -235,7 +239,7 @@ func (g *Group) statPressure(files *proc.Reader, s *Stat) error {
 	} {
 		b, err := files.Read(filepath.Join(p, name))
 		if errors.Is(err, errors.ErrUnsupported) {
-			return nil // EOPNOTSUPP: booted without psi=1
+			return nil // EOPNOTSUPP means that the kernel was booted without psi=1
 		}
 		if err != nil {
 			return err
