@@ -1,6 +1,6 @@
 package plan
 
-// Auth is the login of brownout's clients and probes: a password with an optional user, or a token.
+// Auth holds the credentials of brownout's clients and probes: a password with an optional user, or a token.
 type Auth struct {
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
@@ -12,5 +12,5 @@ type TLS struct {
 	CA         string `json:"ca,omitempty"` // the CA certificates; "" means the host's root certificates
 	Cert       string `json:"cert,omitempty"`
 	Key        string `json:"key,omitempty"`
-	ServerName string `json:"server_name,omitempty"` // name that the nodes' certificates must have; "" for any
+	ServerName string `json:"server_name,omitempty"` // name that the nodes' certificates must have; "" accepts any name
 }

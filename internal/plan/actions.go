@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// An Action is one entry of timeline.actions: an operator's request to the store. Its ID is a1, a2, ... It runs like
-// a [Fix], but needs no active fault and starts no phase.
+// An Action is one entry of timeline.actions: an operator's request to the store, such as a leadership transfer. Its ID
+// is a1, a2, and so on. An action is executed like a [Fix], but needs no active fault and does not start a new phase of
+// the run.
 type Action = Fix
 
 // These are the kinds of actions.
@@ -26,19 +27,19 @@ const (
 // ActionLength is the default value of an action's `for` field.
 const ActionLength = time.Second
 
-// Commands are the user's commands for an action. They may hold placeholders.
+// Commands holds the commands that a scenario gives for an action. The commands may contain placeholders.
 type Commands struct {
-	Run    []string `json:"run,omitempty"`    // performs the action, in place of the target's own request
-	Verify []string `json:"verify,omitempty"` // exits with 0 once the action has taken effect
+	Run    []string `json:"run,omitempty"`    // command that performs the action, instead of the target's own API call
+	Verify []string `json:"verify,omitempty"` // command that exits with 0 once the action has taken effect
 
 	// Node and Env replace the command line and environment variables of a restarted or added node.
 	Node []string          `json:"node,omitempty"`
 	Env  map[string]string `json:"env,omitempty"`
 
-	StartFirst bool `json:"start_first,omitempty"` // member.add starts the node before it executes Run
+	StartFirst bool `json:"start_first,omitempty"` // whether member.add starts the node before it executes Run
 }
 
-// ActionKinds lists the kinds that both timeline.actions and timeline.fixes accept.
+// ActionKinds lists the kinds of actions. A scenario can use each of them in both timeline.actions and timeline.fixes.
 var ActionKinds = []FixKind{
 	{
 		Name: LeaderMove, Doc: "transfer the leadership of every shard that a node leads to another node",

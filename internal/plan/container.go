@@ -2,8 +2,8 @@ package plan
 
 import "net/netip"
 
-// A Container is a service of a compose file, resolved against its image. The [Program] has its command and
-// environment. Relative host paths are resolved against the scenario's directory.
+// A Container is a service of a compose file, merged with the configuration of its image. The enclosing [Program] holds
+// its command and environment. Relative host paths are resolved against the scenario's directory.
 type Container struct {
 	Service string `json:"service"`
 	Image   string `json:"image"`    // the image name as written in the compose file
@@ -27,20 +27,20 @@ type Container struct {
 	Pids        int64               `json:"pids,omitempty"`
 	Ulimits     map[string][2]int64 `json:"ulimits,omitempty"` // the soft and hard limit by name; -1 means unlimited
 
-	Restart     string `json:"restart,omitempty"` // "", on-failure or always
+	Restart     string `json:"restart,omitempty"` // the restart policy: "", "on-failure" or "always"
 	MaxRestarts int    `json:"max_restarts,omitempty"`
 	StopSignal  string `json:"stop_signal,omitempty"`
 
-	Instances []Instance `json:"instances,omitempty"` // one for each node of the service, or none
-	// keys of the compose file that brownout ignores although they affect the service
+	Instances []Instance `json:"instances,omitempty"` // one for each node of the service, or empty
+	// Ignored lists the keys of the compose file that brownout ignores although they affect the service.
 	Ignored []string `json:"ignored,omitempty"`
 }
 
 // An Instance holds the settings that differ between the nodes of a service.
 type Instance struct {
 	Name string `json:"name,omitempty"` // a further name that resolves to this node
-	// Addresses exist only inside the testbed. IPv4 addresses replace the node's default address, and the node's names
-	// resolve to the first of them.
+	// Addresses holds IP addresses of the node, which exist only inside the testbed. IPv4 addresses replace the node's
+	// default address, and the node's names resolve to the first of them.
 	Addresses []netip.Prefix `json:"addresses,omitempty"`
 }
 
@@ -61,12 +61,12 @@ type Mount struct {
 	Source   string `json:"source,omitempty"` // a volume's name, or a host path
 	ReadOnly bool   `json:"read_only,omitempty"`
 	IsFile   bool   `json:"is_file,omitempty"` // the source of a bind mount is a file, not a directory
-	NoCopy   bool   `json:"no_copy,omitempty"` // a volume starts empty, not with the image's files
+	NoCopy   bool   `json:"no_copy,omitempty"` // the volume starts empty instead of with the image's files
 	Bytes    int64  `json:"bytes,omitempty"`   // size of a tmpfs
 	Content  string `json:"content,omitempty"` // the content of a file mount that has no Source
 	Mode     uint32 `json:"mode,omitempty"`    // the permission bits of a file mount
 	Subpath  string `json:"subpath,omitempty"` // the part of Source that is mounted
-	Shared   bool   `json:"shared,omitempty"`  // all nodes with this bind mount's Source use one copy
+	Shared   bool   `json:"shared,omitempty"`  // all nodes that bind-mount the same Source share one copy
 }
 
 // Values of [Mount.Kind].
@@ -75,5 +75,5 @@ const (
 	MountShared = "shared" // a volume that several nodes share
 	MountBind   = "bind"
 	MountTmpfs  = "tmpfs"
-	MountFile   = "file" // a secret or config
+	MountFile   = "file" // a compose secret or config
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// maxCPU is the highest CPU number that a list may hold.
+// maxCPUNumber is the highest CPU number that a CPU list may contain.
 const maxCPU = 8191
 
 // ParseCPUs parses a CPU list in the kernel's format, such as "0-2,4", and returns the CPUs in ascending order.

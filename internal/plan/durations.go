@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// MostDurations is the maximum length of a delay trace, which must fit into one message to the injector.
+// MostDurations is the maximum number of entries in a delay or rate trace. A trace must fit into one message to the
+// injector.
 const MostDurations = 10_000
 
 // ParseDurations parses a list of durations, such as "5ms, 20ms, 1ms".
@@ -32,8 +33,8 @@ func ParseDurations(list string) ([]time.Duration, error) {
 	return out, nil
 }
 
-// traceOptions are the parameters that accompany a parameter of type [Durations]. All except trace_name are consumed
-// when the scenario is read, and do not appear in the plan.
+// traceOptionParams are the parameters that describe how to read a delay trace, which is a parameter of type
+// [Durations]. All except trace_name are consumed when the scenario is read, and do not appear in the plan.
 var traceOptions = []Param{
 	{
 		Name: "unit", Type: Word, With: []string{"trace"}, Words: []string{"ns", "us", "ms", "s"},
@@ -53,7 +54,7 @@ var traceOptions = []Param{
 	},
 }
 
-// rateOptions replace the first entries of traceOptions for a parameter of type [Rates].
+// rateOptionParams replace the first entries of traceOptionParams for a parameter of type [Rates].
 var rateOptions = []Param{
 	{
 		Name: "unit", Type: Word, With: []string{"trace"}, Doc: "unit of the bare rates in a trace",
@@ -62,10 +63,11 @@ var rateOptions = []Param{
 	{Name: "column", Type: Text, With: []string{"trace"}, Doc: "name or number of the column that has the rates"},
 }
 
-// Recorded reports whether a parameter of this type is a trace, which @FILE reads from a file.
+// Recorded reports whether a parameter of this type is a recorded trace, which a scenario can load from a file by
+// writing @FILE.
 func (t Type) Recorded() bool { return t == Durations || t == Rates }
 
-// withTraceOptions adds traceOptions to the kinds that replay a recording.
+// withTraceOptions adds the trace option parameters to each fault kind that can replay a recorded trace.
 func withTraceOptions(kinds []Kind) []Kind {
 	for i, k := range kinds {
 		if slices.ContainsFunc(k.Params, func(p Param) bool { return p.Type == Durations }) {

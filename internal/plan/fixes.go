@@ -7,31 +7,31 @@ import (
 
 // A Fix is one entry of timeline.fixes: a mitigation that an operator would apply while the system is slow.
 type Fix struct {
-	ID     string            `json:"id"` // fix1, fix2, ... in the file's order
+	ID     string            `json:"id"` // fix1, fix2, ... in the order of the scenario file
 	Kind   string            `json:"kind"`
 	At     time.Duration     `json:"at_ns"`
-	On     string            `json:"on,omitempty"`    // selector; resolved when the fix is applied
+	On     string            `json:"on,omitempty"`    // node selector; resolved when the fix is applied
 	Fault  string            `json:"fault,omitempty"` // id of the fault that the fix changes: f1, f2, ...
 	Params Params            `json:"params"`
 	Config map[string]string `json:"config,omitempty"` // target-specific settings
 	Line   int               `json:"line"`             // line in the scenario file
 
-	For      time.Duration `json:"for_ns,omitempty"` // for an action: the minimum length of its period
+	For      time.Duration `json:"for_ns,omitempty"` // for an action, the minimum length of the period attributed to it
 	Commands *Commands     `json:"commands,omitempty"`
 }
 
-// A FixKind describes a fix that a scenario can name. Most kinds are implemented in package faults; the others are
-// implemented by the nemesis or the load generator.
+// A FixKind describes a kind of fix that a scenario can name. Most kinds are implemented in package faults; the others
+// are implemented by the fault scheduler (package nemesis) or by the load generator.
 type FixKind struct {
 	Name      string
 	Doc       string
-	Mechanism string // how it is implemented; for the docs
-	Probe     string // how it is verified; for the docs
-	Example   string // example parameters; for the docs
-	Changes   Change // its effect on an active fault
+	Mechanism string // how the fix is implemented; shown in the docs
+	Probe     string // how the fix is verified; shown in the docs
+	Example   string // example parameters; shown in the docs
+	Changes   Change // the effect of the fix on an active fault
 	On        string // default node selector; "" if the fix takes no nodes
-	Config    bool   // whether it accepts target settings
-	Asks      string // path that the target's admin socket must serve
+	Config    bool   // whether the fix accepts target settings
+	Asks      string // URL path that the target's admin socket must serve for this fix
 	Params    []Param
 	AnyOf     []string // parameters of which at least one is required
 }
@@ -41,15 +41,15 @@ type Change string
 
 // These are the values of [Change].
 const (
-	NoFault    Change = ""      // changes no fault
-	EndsFault  Change = "ends"  // heals a fault of any kind
-	LimitFault Change = "limit" // raises a fault's limit; see [LimitOf]
+	NoFault    Change = ""      // the fix changes no fault
+	EndsFault  Change = "ends"  // the fix heals a fault of any kind
+	LimitFault Change = "limit" // the fix raises a fault's limit; see [LimitOf]
 )
 
-// FixKinds lists all fixes. The parser, the schema and the docs are derived from it.
+// FixKinds lists all kinds of fixes. The parser, the schema and the docs are derived from this list.
 var FixKinds = slices.Concat(mitigations[:2], ActionKinds, mitigations[2:])
 
-// mitigations are the fixes that are not actions.
+// mitigations are the kinds of fixes that cannot also be used as actions.
 var mitigations = []FixKind{
 	{
 		Name: "limit.raise", Doc: "raise a limit: CPU quota, bandwidth, disk throughput, IOPS or memory",
@@ -118,7 +118,7 @@ func FixNamed(name string) (FixKind, bool) {
 	return FixKinds[i], true
 }
 
-// limitParams maps each kind of fault whose limit a fix can raise to the parameter that holds the limit.
+// limitParamByFaultKind maps each kind of fault whose limit a fix can raise to the parameter that holds the limit.
 var limitParams = map[string]string{
 	"cpu.quota": "percent", "net.rate": "limit", "disk.rate": "limit",
 	"disk.iops": "limit", "memory.limit": "limit",
@@ -134,7 +134,7 @@ func LimitOf(kind string) (Param, bool) {
 	return k.Params[i], true
 }
 
-// Limits returns the kinds of faults that set a limit, in the order of [Kinds].
+// Limits returns the names of the fault kinds that set a limit, in the order of [Kinds].
 func Limits() (names []string) {
 	for _, k := range Kinds {
 		if _, ok := limitParams[k.Name]; ok {
@@ -144,8 +144,8 @@ func Limits() (names []string) {
 	return names
 }
 
-// A Thin is the load shedding of a load.thin fix: it reduces the offered load from the time At onwards.
+// A Thin is the load shedding that a load.thin fix requests: the offered load is reduced from the time At onwards.
 type Thin struct {
 	At time.Duration `json:"at_ns"`
-	To float64       `json:"to"` // remaining share of the load, 0..1
+	To float64       `json:"to"` // the fraction of the load that remains, 0..1
 }

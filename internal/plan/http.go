@@ -3,10 +3,11 @@ package plan
 // HTTPKind is the [Load.Kind] of an HTTP load.
 const HTTPKind = "http"
 
-// An HTTPLoad describes the requests of an HTTP load and their destination. Their weights are the load's mix.
+// An HTTPLoad describes the requests of an HTTP load and their destination. [Load.Mix] holds the relative frequency of
+// each request.
 type HTTPLoad struct {
-	Port     int           `json:"port,omitempty"`   // 0 for the port of the nodes that [Load.Endpoints] selects
-	Scheme   string        `json:"scheme,omitempty"` // http or https; "" for https if the target has TLS
+	Port     int           `json:"port,omitempty"`   // 0 means the port of the nodes that [Load.Endpoints] selects
+	Scheme   string        `json:"scheme,omitempty"` // "http" or "https"; "" means https if the target has TLS
 	Requests []HTTPRequest `json:"requests"`
 }
 

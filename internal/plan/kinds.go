@@ -6,7 +6,7 @@ import "slices"
 type Type string
 
 // These are the parameter types. A parameter's key in [Params] is its name plus the type's suffix. Each comment shows a
-// value as written, the key, and the stored Go type.
+// value as written in a scenario, then the key in Params, and the Go type of the stored value.
 const (
 	Duration Type = "duration" // "20ms"        → name_ns, int64
 	Percent  Type = "percent"  // "30%"         → name, float64, 30 means 30 %
@@ -14,7 +14,7 @@ const (
 	ByteSize Type = "bytes"    // "64KiB"       → name_bytes, int64
 	ByteRate Type = "byterate" // "1MiB/s"      → name_bytes_per_s, int64
 	CPUs     Type = "cpus"     // "0", "0-1,3"  → name, string
-	Word     Type = "word"     // one of Words  → name, string
+	Word     Type = "word"     // one of [Param.Words] → name, string
 	Text     Type = "text"     // anything      → name, string
 	Flag     Type = "flag"     // true or false → name, bool
 	Count    Type = "count"    // "8", "2k"     → name, int64
@@ -24,7 +24,7 @@ const (
 	Rates     Type = "rates"     // "0s 1Mbit/s" → name, string; see [ParseRates]
 	Ports     Type = "ports"     // "2888,3888" → name, string; see [ParsePorts]
 
-	// Limit is only for fixes. It has the type of the limit that the fix raises; see [LimitOf].
+	// Limit is used only by fixes. Such a parameter takes the type of the limit that the fix raises; see [LimitOf].
 	Limit Type = "limit"
 )
 
@@ -44,17 +44,17 @@ type Param struct {
 	Type     Type
 	Required bool
 	Default  string   // the default value as written in a scenario; "" if there is none
-	Words    []string // allowed values of a Word; nil means any
+	Words    []string // the allowed values if the type is [Word]; nil allows any value
 	Min, Max string   // the inclusive bounds as written in a scenario; "" if there is no bound
 	With     []string // this parameter may be set only together with one of these parameters
 	Needs    string   // a parameter that must also be set if this one is
-	Unless   string   // an alternative parameter; if the alternative is set, Default does not apply
-	Worse    Worse    // the direction in which a profile scales the value; "" if it is not scaled
-	Never    bool     // the Duration may also be "never", which is stored under the name without _ns
+	Unless   string   // an alternative parameter; if that is set, the default value does not apply
+	Worse    Worse    // whether higher or lower values are more severe; "" if a profile does not scale the value
+	Never    bool     // whether a duration may also be "never", stored under the name without _ns
 	Doc      string
 }
 
-// Where is the set of selectors that a kind of fault accepts.
+// Where identifies the fields with which a kind of fault selects its nodes or links in a scenario.
 type Where string
 
 // These are the values of [Where].
@@ -69,21 +69,22 @@ const (
 type Kind struct {
 	Name      string
 	Doc       string
-	Providers []string // values of `provider`, in order of preference
-	Mechanism string   // how it is implemented; for the docs
-	Probe     string   // how it is verified, independently of the mechanism; for the docs
-	Met       string   // the condition under which the fault affects the target, if any; for the docs
-	Asks      string   // path that the admin socket must serve, if the target injects the fault itself
-	Instead   string   // closest alternative for targets that do not serve Asks
-	Emulated  bool     // targets that do not serve Asks get the fault from another provider
+	Providers []string // the mechanisms that can inject the fault, in order of preference
+	Mechanism string   // how the fault is implemented; shown in the docs
+	Probe     string   // how the fault is verified, independently of the mechanism; shown in the docs
+	Met       string   // the condition, if any, under which the fault affects the target; shown in the docs
+	Asks      string   // URL path that the admin socket must serve, if the target injects the fault itself
+	Instead   string   // the closest alternative for a target that does not serve that path
+	Emulated  bool     // whether another provider emulates the fault for such a target
 	Where     Where
 	Params    []Param
-	Instant   bool     // needs no `for`
+	Instant   bool     // whether the fault is instantaneous, and so needs no `for` duration
 	OneOf     []string // parameters of which exactly one is required
 	AnyOf     []string // parameters of which at least one is required
 }
 
-// Kinds lists all faults, one file per family. The parser, the schema, the docs and doctor are derived from it.
+// Kinds lists all kinds of faults. Each family of faults is defined in its own file. The scenario parser, the schema,
+// the docs and `brownout doctor` are derived from this list.
 var Kinds = withAddressParam(withTraceOptions(slices.Concat(
 	withPacketFilterParams(netKinds, "tcp", "udp"), withPacketFilterParams(netTCPKinds, "tcp"),
 	cpuKinds, diskKinds, memoryKinds, processKinds, clockKinds, serverKinds, neighbourKinds,
@@ -100,8 +101,8 @@ func KindNamed(name string) (Kind, bool) {
 	return Kind{}, false
 }
 
-// Providers maps each kind to the values of `provider`, in order of preference, so that scenarios can be validated on
-// any OS. A test in package faults compares them with the implementations.
+// Providers maps each fault kind to the valid values of its `provider` field, in order of preference. The table lets
+// scenarios be validated on any OS. A test in package faults compares it with the implementations.
 var Providers = func() map[string][]string {
 	all := map[string][]string{}
 	for _, k := range Kinds {

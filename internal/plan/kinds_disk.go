@@ -6,6 +6,7 @@ import (
 )
 
 const (
+	// Fragments of documentation that several disk faults share.
 	slowfsNote  = "slowfs, a FUSE file system over the node's data, mounted in the node's mount namespace"
 	seccompNote = "; or `provider: seccomp`, which intercepts the target's system calls, for targets that run without slowfs"
 	dmDelayNote = "; or `provider: dm-delay`, the device mapper below a dedicated file system: for fsync or read, " +
@@ -30,7 +31,7 @@ var diskOps = slices.Concat(FileOps, []string{"all"})
 // DiskDamage is the kind of fault that damages a node's files at rest.
 const DiskDamage = "disk.damage"
 
-// These parameters restrict a disk fault to some files or to a share of the calls.
+// These parameters restrict a disk fault to some files or to a fraction of the calls.
 var (
 	fileParam = Param{Name: "file", Type: Text, Doc: "glob for the name of the affected files or, with a slash, " +
 		"their path in the data directory; default: all. A second probe checks that other files are unaffected"}
@@ -40,8 +41,8 @@ var (
 	}
 )
 
-// Selects returns the name of the parameter with which a disk fault selects calls more finely than by their class, such
-// as file. It returns "" if the fault has no such parameter.
+// Selects returns the name of the parameter, such as "file", with which a disk fault selects calls more finely than by
+// their basic operation class. It returns "" if the fault has no such parameter.
 func Selects(kind string, p Params) string {
 	switch {
 	case !strings.HasPrefix(kind, "disk.") || kind == DiskDamage:
@@ -302,8 +303,8 @@ var diskKinds = []Kind{
 	},
 }
 
-// tailParam selects what happens to lost appends. It has no Default, so that plans without the parameter keep their
-// hash.
+// lostTailParam is the parameter that selects what happens to appended data that a power failure loses. It has no
+// default value, so that the hash of a plan that omits the parameter does not depend on it.
 var tailParam = Param{
 	Name: "tail", Type: Word, Words: []string{"cut", "zeros"},
 	Doc: "what becomes of lost appends. cut (the default): the file is shorter. zeros: the file keeps its new size " +

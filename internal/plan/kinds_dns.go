@@ -13,6 +13,7 @@ const (
 )
 
 const (
+	// Fragments of documentation that the DNS faults share.
 	dnsServer          = "the testbed's DNS server, which each node reaches at 127.0.0.11, "
 	dnsProbe           = "queries from the node's network namespace: "
 	dnsEffectCondition = "the node looks up a matching name during the fault; most programs do so only when they connect"
@@ -66,8 +67,8 @@ var dnsKinds = []Kind{
 	},
 }
 
-// withAddressParam adds the parameter address to the faults that restart a node, so that the node can return with a new
-// IP address, as it would under a container scheduler.
+// withAddressParam adds the `address` parameter to the faults that restart a node, so that the node can return with a
+// new IP address, as it would under a container scheduler.
 func withAddressParam(kinds []Kind) []Kind {
 	for i, k := range kinds {
 		if slices.Contains([]string{"process.kill", "process.term", "process.restart", "power.loss"}, k.Name) {
@@ -84,7 +85,7 @@ func withAddressParam(kinds []Kind) []Kind {
 // NewAddress reports whether a fault restarts its nodes with another address.
 func (p Params) NewAddress() bool { return p.String("address") == "new" }
 
-// ChangesAddresses reports whether a fault of the plan has address: new.
+// ChangesAddresses reports whether any fault of the plan restarts a node with a new IP address.
 func (p *Plan) ChangesAddresses() bool {
 	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Params.NewAddress() })
 }

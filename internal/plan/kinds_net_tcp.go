@@ -1,5 +1,6 @@
 package plan
 
+// idleParam is the parameter that restricts a TCP fault to idle connections.
 var idleParam = Param{
 	Name: "idle", Type: Duration, Min: "200ms", Max: "3h",
 	Doc: "only connections, old or new, that carry no packet for this long during the fault; keepalives count",

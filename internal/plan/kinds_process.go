@@ -133,6 +133,7 @@ var processKinds = []Kind{
 	},
 }
 
+// processParam is the parameter that restricts a fault's signal to the processes with a given name.
 var processParam = Param{
 	Name: "process", Type: Text,
 	Doc: "signal only the processes with this name, as in process.pause. The others run on, and may replace them. " +

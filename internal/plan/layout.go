@@ -11,11 +11,11 @@ import (
 // A Node describes one planned node of a target.
 type Node = selector.Member
 
-// A Layout lists a target's nodes. This file is the only place that names nodes.
+// A Layout lists a target's nodes. Node names are generated only in this file.
 type Layout = selector.Layout
 
-// maxLayoutGroupSize limits the number of nodes per group in a layout, because the target may not have been validated
-// yet.
+// maxLayoutGroupSize limits the number of nodes per group in a layout. The limit is needed because a layout can be
+// computed before the target has been validated.
 const maxLayoutGroupSize = 100
 
 // NodeName returns the name of numbered node i, counted from 0: n1, n2, ...
@@ -40,8 +40,8 @@ func (t Target) Layout() (nodes Layout) {
 	return nodes
 }
 
-// Spare returns the node that would be added to the group next, under an unused name. The group must already have a
-// node in the layout.
+// Spare returns the next node that could be added to the group, with a name that no node in nodes uses. nodes must
+// already contain a node of the group.
 func (g Group) Spare(nodes Layout) Node {
 	n := nodes.InGroup(g.Name)[0]
 	n.Spare = true

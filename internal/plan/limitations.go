@@ -9,16 +9,17 @@ import (
 type Refusal struct {
 	Param string // name of the unsupported parameter
 	Why   string
-	Cure  string // remedy: alternative settings, separated by ", or "
+	Cure  string // alternative settings that would work, separated by ", or "
 }
 
 // A limitation describes parameter values that a provider does not support.
 type limitation struct {
 	Refusal
+	// applies reports whether a fault's parameters contain an unsupported value.
 	applies func(Params) bool
 }
 
-// limitations lists the unsupported parameter values by fault kind and provider. A scenario that pins a provider and
+// limitations lists the unsupported parameter values by fault kind and provider. A scenario that names a provider and
 // uses such a value is rejected when it is read. The providers also consult this table when a fault is injected into a
 // running cluster.
 var limitations = map[string]map[string][]limitation{
@@ -112,8 +113,8 @@ var limitations = map[string]map[string][]limitation{
 // FreezerPeriod is the shortest period of a CPU quota that a freezer can enforce.
 const FreezerPeriod = 4 * time.Millisecond
 
-// HighSleep is the length of each sleep of a process that is far above memory.high (MEMCG_MAX_HIGH_DELAY_JIFFIES in the
-// kernel's mm/memcontrol.c). Only a fatal signal ends it sooner.
+// HighSleep is how long the kernel puts a process to sleep, each time, when its cgroup is far above memory.high
+// (MEMCG_MAX_HIGH_DELAY_JIFFIES in the kernel's mm/memcontrol.c). Only a fatal signal ends the sleep sooner.
 const HighSleep = 2 * time.Second
 
 // HighStall reports whether cgroup v2's memory.high can cause a stall of this length, within the tolerance of the
@@ -150,7 +151,8 @@ var freezerLimitations = []limitation{{
 	func(p Params) bool { return p.Has("process") },
 }}
 
-// Cannot returns why a provider does not support these parameters, or nil if it does.
+// Cannot returns the reason why a provider does not support a fault of the given kind with the parameters p, or nil if
+// the provider supports it.
 func Cannot(kind, provider string, p Params) *Refusal {
 	if name := Selects(kind, p); name != "" && provider != "" && provider != "fuse" {
 		return &Refusal{name, "only slowfs can select files, a share of the calls, or this operation", useFuseRemedy}
@@ -172,6 +174,7 @@ func Refusals(kind, provider string) (all []Refusal) {
 	return all
 }
 
+// paramIsNoneOf returns a predicate that reports whether the named string parameter differs from all the given values.
 func notIn(name string, words ...string) func(Params) bool {
 	return func(p Params) bool { return !slices.Contains(words, p.String(name)) }
 }

@@ -15,35 +15,38 @@ import (
 // that kind.
 const LoadKind = "load"
 
-// HotDist is the key distribution that sends a share of the operations to [HotKey], and the rest uniformly to the
-// other keys.
+// HotDist is the name of the key distribution that sends a fraction of the operations to the key [HotKey], and the rest
+// uniformly to the other keys.
 const HotDist, HotKey = "hot", "k0"
 
-// A LoadEntry changes an open loop for a period. A zero field leaves that property unchanged. Where entries overlap,
-// the one that started later applies on top of the other.
+// A LoadEntry is one entry of timeline.load. It changes an open-loop load for a period. A zero field leaves that
+// property of the load unchanged. Where entries overlap, the entry that started later applies on top of the earlier
+// one.
 type LoadEntry struct {
-	ID    string        `json:"id"` // l1, l2, ... in the file's order
+	ID    string        `json:"id"` // l1, l2, ... in the order of the scenario file
 	Name  string        `json:"name,omitempty"`
 	Start time.Duration `json:"start_ns"`
 	End   time.Duration `json:"end_ns"`
 	LoadChange
-	// severity over time: 0 is the load without the entry, 1 is the full entry
+	// Profile varies the entry's intensity over time: 0 is the load without the entry, and 1 is the full change.
 	Profile *Profile `json:"profile,omitempty"`
 	Line    int      `json:"line"`
 }
 
-// A LoadChange is what a load entry changes. At most one of Factor, Rate, OfMax and Idle is set.
+// A LoadChange holds the properties of the load that a [LoadEntry] changes. At most one of Factor, Rate, OfMax and Idle
+// is set.
 type LoadChange struct {
-	Factor    float64 `json:"rate_factor,omitempty"`
-	Rate      float64 `json:"rate_per_s,omitempty"`
-	OfMax     float64 `json:"rate_of_max,omitempty"` // fraction of the calibrated maximum; may exceed 1
-	Idle      bool    `json:"idle,omitempty"`        // sets the rate to 0
+	Factor float64 `json:"rate_factor,omitempty"`
+	Rate   float64 `json:"rate_per_s,omitempty"`
+	// rate as a fraction of the calibrated maximum throughput; may exceed 1
+	OfMax     float64 `json:"rate_of_max,omitempty"`
+	Idle      bool    `json:"idle,omitempty"` // sets the rate to 0
 	Mix       []Share `json:"mix,omitempty"`
 	ValueSize int     `json:"value_bytes,omitempty"`
 	Keys      int     `json:"keys,omitempty"` // if set, the load uses only the first Keys keys
 	Dist      string  `json:"dist,omitempty"`
 	Zipf      float64 `json:"zipf,omitempty"`
-	Hot       float64 `json:"hot,omitempty"` // the share of operations that go to [HotKey], 0..1
+	Hot       float64 `json:"hot,omitempty"` // the fraction of operations that go to [HotKey], 0..1
 }
 
 // String describes the change, as in "rate 10x, put 100%".
@@ -77,13 +80,14 @@ func (e LoadEntry) Text() string {
 	return e.LoadChange.String() + ", " + e.Profile.String()
 }
 
-// NeedsMax reports whether a rate of the load is a share of the calibrated maximum.
+// NeedsMax reports whether any rate of the load is given as a fraction of the maximum throughput, which must then be
+// measured first.
 func (l Load) NeedsMax() bool {
 	return l.OfMax > 0 || slices.ContainsFunc(l.Entries, func(e LoadEntry) bool { return e.OfMax > 0 })
 }
 
-// Calibrated returns the load with every share of the maximum throughput, maxPerS, converted to an absolute rate. A
-// load without entries is returned unchanged.
+// Calibrated returns the load with every rate that is a fraction of the maximum throughput, maxPerS, converted to an
+// absolute rate. A load without entries is returned unchanged.
 func (l Load) Calibrated(maxPerS float64) Load {
 	if l.Entries == nil || maxPerS <= 0 {
 		return l
@@ -115,7 +119,8 @@ func (l Load) Kinds() (kinds []string) {
 	return kinds
 }
 
-// Requested returns the number of operations that a calibrated open loop requests between two times.
+// Requested returns the number of operations that an open-loop load requests between two times. The load must have been
+// converted with [Load.Calibrated].
 func (l Load) Requested(from, to time.Duration) (ops float64) {
 	for s := l.Schedule(from); ; {
 		slot := s.Next()
@@ -132,18 +137,19 @@ const slotLength = 20 * time.Millisecond
 // A Slot is a short period in which the requested load is constant.
 type Slot struct {
 	Start, End time.Duration
-	Rate       float64 // operations per second, after entries, load.thin and time slices
-	Layers     []Layer // the active entries, the topmost last; valid until the next slot
+	Rate       float64 // operations per second, with load entries, load.thin and time slices applied
+	Layers     []Layer // the active load entries, the latest last; valid until the next slot
 }
 
-// A Layer is an active load entry. Its mix, keys and value size apply to the share Severity of the operations.
+// A Layer is a load entry that is active in a [Slot]. Its mix, keys and value size apply to a fraction of the
+// operations, which Severity gives.
 type Layer struct {
 	*LoadEntry
 	Severity float64
 }
 
-// A Schedule divides a calibrated open-loop load into consecutive slots. The load generator sends operations according
-// to the slots, and verification compares the history with them.
+// A Schedule divides a calibrated open-loop load into consecutive slots of constant load. The load generator sends
+// operations according to the slots, and the verification of load entries compares the history with the same slots.
 type Schedule struct {
 	load    Load
 	at      time.Duration
@@ -156,8 +162,8 @@ func (l Load) Schedule(from time.Duration) *Schedule {
 	return &Schedule{load: l, at: from, pending: l.Entries}
 }
 
-// Next returns the next slot. Its products have explicit float64 conversions, which prevent fused multiply-add, so that
-// a plan is the same on every processor.
+// Next returns the next slot. The multiplications in Next have explicit float64 conversions, which prevent fused
+// multiply-add, so that a plan is the same on every processor.
 func (s *Schedule) Next() Slot {
 	for ; len(s.pending) > 0 && s.pending[0].Start <= s.at; s.pending = s.pending[1:] {
 		s.active = append(s.active, Layer{LoadEntry: &s.pending[0]})
@@ -195,8 +201,9 @@ func (s *Schedule) Next() Slot {
 	return slot
 }
 
-// severity returns the entry's severity in the slot that starts at the given time, and the time of its next step
-// change. Ramps and sine waves change with every slot here, whereas a fault's profile changes in coarser steps.
+// severityAt returns the entry's severity in the slot that starts at the given time, and the time of its next step
+// change. A ramp or a sine wave of a load entry changes with every slot, whereas the same profile of a fault changes in
+// coarser steps.
 func (e *LoadEntry) severity(at time.Duration) (severity float64, until time.Duration) {
 	p := e.Profile
 	mid := float64(at - e.Start + slotLength/2)

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Network is the fault-free state of every link; the zero value is the bare bridge. It applies during the baseline, and
-// faults add to it.
+// Network is the fault-free state of every link. The zero value is the bare Linux bridge, without added delay. These
+// settings also apply during the baseline, and faults add to them.
 type Network struct {
-	Profile    string        `json:"profile,omitempty"`  // name in NetworkProfiles; supplies defaults
-	Delay      time.Duration `json:"delay_ns,omitempty"` // one way, added on every directed pair
+	Profile    string        `json:"profile,omitempty"`  // a name in [NetworkProfiles], which supplies default values
+	Delay      time.Duration `json:"delay_ns,omitempty"` // one-way delay, added to each direction of every link
 	Jitter     time.Duration `json:"jitter_ns,omitempty"`
 	Rate       int64         `json:"rate_bits_per_s,omitempty"`
 	Queue      int64         `json:"queue_bytes,omitempty"`
@@ -22,16 +22,17 @@ type Network struct {
 // A Topology sets the delays of individual links. It refers to endpoints by the name of a node, a group or a region, or
 // as "client" or "all".
 type Topology struct {
-	Regions map[string][]string `json:"regions,omitempty"` // members by the region's name
+	Regions map[string][]string `json:"regions,omitempty"` // the members of each region, by the region's name
 	Delays  []LinkDelay         `json:"delays,omitempty"`  // the last entry that covers a link applies
 }
 
-// A LinkDelay is the delay of the links between any two of Between, in both directions, or from From to To.
+// A LinkDelay sets the delay of some links: either of the links between any two endpoints in Between, in both
+// directions, or of the links from the endpoints in From to the endpoints in To.
 type LinkDelay struct {
 	Between []string      `json:"between,omitempty"` // a single name stands for the links among its members
 	From    []string      `json:"from,omitempty"`
 	To      []string      `json:"to,omitempty"`
-	Delay   time.Duration `json:"delay_ns"` // one way
+	Delay   time.Duration `json:"delay_ns"` // one-way delay
 	Jitter  time.Duration `json:"jitter_ns,omitempty"`
 }
 
@@ -46,7 +47,7 @@ func (t *Topology) Includes(name string, e Endpoint) bool {
 	return is(name) || (t != nil && slices.ContainsFunc(t.Regions[name], is))
 }
 
-// Entry returns the index of the delay that applies to a link, or -1. t may be nil.
+// Entry returns the index in t.Delays of the entry that applies to a link, or -1 if there is none. t may be nil.
 func (t *Topology) Entry(from, to Endpoint) int {
 	if t == nil {
 		return -1
@@ -68,7 +69,7 @@ func (t *Topology) Entry(from, to Endpoint) int {
 	return -1
 }
 
-// Link returns n with the Delay and Jitter of one link.
+// Link returns a copy of n with the Delay and Jitter that apply to the link between the two endpoints.
 func (n Network) Link(from, to Endpoint) Network {
 	if i := n.Topology.Entry(from, to); i >= 0 {
 		n.Delay = n.Topology.Delays[i].Delay
@@ -80,7 +81,7 @@ func (n Network) Link(from, to Endpoint) Network {
 // A NetworkProfile is a named preset for [Network].
 type NetworkProfile struct {
 	Name, Doc, Source string
-	Delay, Jitter     time.Duration // one way
+	Delay, Jitter     time.Duration // one-way delay and its variation
 }
 
 // NetworkProfiles are the presets that a scenario can name. Each one-way delay is half of a published median RTT.

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// MostPorts is the maximum number of ports of one fault.
+// MostPorts is the maximum number of ports that one fault can select.
 const MostPorts = 16
 
 // ParsePorts parses ports and ranges, such as "2380,7000-7005". The result is sorted and has no duplicates.
@@ -36,8 +36,8 @@ func ParsePorts(list string) (ports []uint16, err error) {
 	return ports, nil
 }
 
-// withPacketFilterParams adds the parameters port and protocol to the kinds that act on a link's traffic. It skips
-// net.flood, which only adds traffic of its own.
+// withPacketFilterParams adds the `port` and `protocol` parameters to the fault kinds that act on a link's traffic. It
+// skips net.flood, which only adds traffic of its own.
 func withPacketFilterParams(kinds []Kind, protocols ...string) []Kind {
 	kinds = slices.Clone(kinds)
 	for i, k := range kinds {
@@ -50,6 +50,6 @@ func withPacketFilterParams(kinds []Kind, protocols ...string) []Kind {
 	return kinds
 }
 
-// InstantWith reports whether a fault with these parameters is instantaneous. A fault that waits for idle connections
-// is not.
+// InstantWith reports whether a fault of this kind is instantaneous when it has the parameters p. A fault that waits
+// for connections to become idle is not instantaneous.
 func (k Kind) InstantWith(p Params) bool { return k.Instant && !p.Has("idle_ns") }

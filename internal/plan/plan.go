@@ -1,5 +1,6 @@
-// Package plan defines a scenario resolved with a seed: what a run will do, and when. The types are plain JSON. The
-// same scenario, seed and version give the same bytes on any host.
+// Package plan defines a plan: a scenario in which all random choices have been made with a seed, and which states what
+// a run will do and when. The types are plain data that encode as JSON. The same scenario, seed and version give the
+// same bytes on any host.
 package plan
 
 import (
@@ -22,9 +23,9 @@ type Plan struct {
 	Scenario    string   `json:"scenario"`
 	Description string   `json:"description,omitempty"`
 	Tags        []string `json:"tags,omitempty"`
-	// the scenario's path as the user gave it; "builtin:NAME" for embedded scenarios
+	// File is the scenario's path as the user gave it, or "builtin:NAME" for an embedded scenario.
 	File    string        `json:"file"`
-	SHA256  string        `json:"scenario_hash"` // hash of the scenario file after --set
+	SHA256  string        `json:"scenario_hash"` // hash of the scenario file with the --set overrides applied
 	Seed    uint64        `json:"seed"`
 	Version string        `json:"version"` // brownout's version
 	Target  Target        `json:"target"`
@@ -51,61 +52,68 @@ type Target struct {
 	// Downstream holds the settings for write-through to a cache node; nil means no cache.
 	Downstream map[string]string `json:"downstream,omitzero"`
 
-	Program *Program `json:"program,omitempty"` // only for kind exec
+	Program *Program `json:"program,omitempty"` // set only if Kind is [ExecKind]
 
-	Disk string `json:"disk,omitempty"` // [DiskSlowFS] or [DiskPlain]; "" leaves the choice to the run
+	Disk string `json:"disk,omitempty"` // [DiskSlowFS] or [DiskPlain]; if "", brownout chooses at the start of the run
 
 	Warnings []string `json:"warnings,omitempty"` // parts of a compose file that do not take effect
 
-	// Groups are the node groups in start order; Nodes is then the number of serving nodes. See [Target.NodeGroups].
+	// Groups are the node groups in start order. If Groups is set, Nodes is the number of nodes that serve clients. See
+	// [Target.NodeGroups].
 	Groups []Group `json:"groups,omitempty"`
 
 	Metrics *Scrape `json:"metrics,omitempty"` // Prometheus endpoint of the serving nodes
 
-	Setup        []Step        `json:"setup,omitempty"`
-	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"` // for init, readiness and setup; 0 for the default
+	Setup []Step `json:"setup,omitempty"`
+	// timeout for init, readiness and setup; 0 means the default
+	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"`
 
 	Resources ResourceMap `json:"resources,omitempty"` // limits that nodes have from their start
 	Placement string      `json:"placement,omitempty"` // [PlacementAuto], the default, or [PlacementOff]
 
-	Auth    *Auth    `json:"auth,omitempty"`
-	TLS     *TLS     `json:"tls,omitempty"`
-	Restart *Restart `json:"restart,omitempty"` // the restart policy of groups that have none of their own, except jobs
-	Slots   Slots    `json:"slots,omitempty"`   // the shards of a Redis Cluster that the scenario's commands set up
+	Auth *Auth `json:"auth,omitempty"`
+	TLS  *TLS  `json:"tls,omitempty"`
+	// Restart is the restart policy of the groups that have no policy of their own. It does not apply to jobs.
+	Restart *Restart `json:"restart,omitempty"`
+	Slots   Slots    `json:"slots,omitempty"` // the shards of a Redis Cluster that the scenario's commands set up
 }
 
 // A Step is a command that runs once, when all nodes are ready.
 type Step struct {
-	On      string   `json:"on,omitempty"` // selector; "" for the first serving node
+	On      string   `json:"on,omitempty"` // node selector; "" selects the first node that serves clients
 	Command []string `json:"command"`
-	Retry   bool     `json:"retry,omitempty"` // repeat it until it succeeds
+	Retry   bool     `json:"retry,omitempty"` // whether the command is repeated until it succeeds
 }
 
 // A Group is a set of nodes that run the same program; see cluster.Group.
 type Group struct {
-	Name     string            `json:"name"`
-	Count    int               `json:"count"`
-	Program  *Program          `json:"program,omitempty"`  // replaces the target's kind and program
-	Config   map[string]string `json:"config,omitempty"`   // overrides settings of the target
-	Serves   bool              `json:"serves"`             // clients, quorum selectors and replica checks count its nodes
-	Hostname string            `json:"hostname,omitempty"` // NAME, or NAME-1, NAME-2, ...; "" for n1, n2, ...
+	Name    string            `json:"name"`
+	Count   int               `json:"count"`
+	Program *Program          `json:"program,omitempty"` // replaces the target's kind and program
+	Config  map[string]string `json:"config,omitempty"`  // overrides settings of the target
+	// Serves is set if the group's nodes are replicas that serve clients. Only such nodes receive the load and count in
+	// quorum selectors and replica checks.
+	Serves bool `json:"serves"`
+	// gives the node names NAME, or NAME-1, NAME-2, ...; "" gives n1, n2, ...
+	Hostname string `json:"hostname,omitempty"`
 
-	Metrics *Scrape  `json:"metrics,omitempty"` // see [Target.ScrapeOf]
-	Set     string   `json:"set,omitempty"`     // its replica set, if the scenario declares one; see [Target.Layout]
+	Metrics *Scrape `json:"metrics,omitempty"` // the nodes' Prometheus endpoint; see [Target.ScrapeOf]
+	// the group's replica set, if the scenario declares one; see [Target.Layout]
+	Set     string   `json:"set,omitempty"`
 	Restart *Restart `json:"restart,omitempty"` // overrides the target's restart policy
 
-	// overrides the target's kind and settings; only for groups that do not serve
+	// Kind overrides the target's kind and settings. It is allowed only for groups that do not serve clients.
 	Kind  string  `json:"kind,omitempty"`
 	After []After `json:"after,omitempty"`
-	Job   bool    `json:"job,omitempty"` // its nodes are ready when they have exited with 0
-	// counted from the group's start, in addition to the target's timeout
+	Job   bool    `json:"job,omitempty"` // whether the nodes count as ready once they have exited with code 0
+	// StartTimeout is counted from the group's start, and applies in addition to the target's timeout.
 	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"`
 }
 
-// An After delays a group's start until all nodes of another group have reached a state.
+// An After is a start dependency: it delays a group's start until all nodes of another group have reached a state.
 type After struct {
 	Group string `json:"group"`
-	Until string `json:"until,omitempty"` // default [UntilReady]
+	Until string `json:"until,omitempty"` // the state to wait for; the default is [UntilReady]
 }
 
 // Values of [After.Until].
@@ -115,10 +123,10 @@ const (
 	UntilCompleted = "completed" // the nodes of a job have exited with 0
 )
 
-// Names of the groups that a target's Nodes and Downstream are shorthand for.
+// StoreGroup and CacheGroup are the names of the implicit groups that [Target.Nodes] and [Target.Downstream] define.
 const StoreGroup, CacheGroup = "store", "cache"
 
-// NodeGroups returns the target's groups with the shorthands resolved.
+// NodeGroups returns the target's groups, including the implicit groups that Nodes and Downstream define.
 func (t Target) NodeGroups() []Group {
 	groups := slices.Clone(t.Groups)
 	if len(groups) == 0 {
@@ -130,7 +138,7 @@ func (t Target) NodeGroups() []Group {
 	return groups
 }
 
-// Of returns the kind, program and settings that the nodes of g run.
+// Of returns the target as it applies to the nodes of group g: the kind, program and settings that these nodes run.
 func (t Target) Of(g Group) Target {
 	resolved := Target{Kind: t.Kind, Nodes: t.Nodes, Program: cmp.Or(g.Program, t.Program), Config: map[string]string{}}
 	switch {
@@ -152,7 +160,8 @@ func (t Target) Of(g Group) Target {
 // ExecKind is the kind of target that runs a [Program].
 const ExecKind = "exec"
 
-// HurtsDisks reports whether the plan has a disk fault, a power loss, or resources that limit a disk.
+// HurtsDisks reports whether the plan affects any node's disk, by a disk fault, a power loss, or a resource limit on a
+// disk.
 func (p *Plan) HurtsDisks() bool {
 	return p.Target.Resources.LimitsDisk() || slices.ContainsFunc(p.Faults, func(f Fault) bool {
 		return strings.HasPrefix(f.Kind, "disk.") || f.Kind == "power.loss"
@@ -174,11 +183,13 @@ type Program struct {
 	Port    int               `json:"port"`            // TCP port for clients
 	Client  []string          `json:"client"`          // a built-in protocol, or the command of a client program
 	Ready   Question          `json:"ready,omitzero"`  // readiness probe; default: Port accepts connections
-	Leader  Question          `json:"leader,omitzero"` // leader query; default: that of the protocol
-	Show    []string          `json:"show,omitempty"`  // extra host files and directories to mount
-	Image   string            `json:"image,omitempty"` // root directory of an unpacked container image
+	// query that finds the leader; the default is the client protocol's own query
+	Leader Question `json:"leader,omitzero"`
+	// extra host files and directories to mount in the node's sandbox
+	Show  []string `json:"show,omitempty"`
+	Image string   `json:"image,omitempty"` // root directory of an unpacked container image
 
-	// how many leaders its replica set has; "" infers that from Leader
+	// Leaders states how many leaders the program's replica set has. If it is "", the number is inferred from Leader.
 	Leaders selector.Leadership `json:"leaders,omitempty"`
 
 	Database string `json:"database,omitempty"` // the database that an SQL client uses; "" for the client's default
@@ -186,7 +197,7 @@ type Program struct {
 	// Guarantees holds the consistency and durability guarantees that the scenario declares.
 	Guarantees map[string]string `json:"guarantees,omitempty"`
 
-	Init     []string `json:"init,omitempty"`      // runs before Command whenever the node's disk is empty
+	Init     []string `json:"init,omitempty"`      // command that runs before Command whenever the node's disk is empty
 	TmpBytes int64    `json:"tmp_bytes,omitempty"` // size of /tmp; 0 for the default
 	ShmBytes int64    `json:"shm_bytes,omitempty"` // size of /dev/shm
 
@@ -198,16 +209,17 @@ type Program struct {
 // Command, TCP, Log and Node is set.
 type Question struct {
 	HTTP string `json:"http,omitempty"` // the endpoint to query, as :PORT/PATH
-	// path in the JSON response, such as status.leader; "" for the whole response
+	// Field is the path of the answer in a JSON response, such as status.leader. "" selects the whole response.
 	Field   string   `json:"field,omitempty"`
 	Command []string `json:"command,omitempty"`
 	Match   string   `json:"match,omitempty"` // regular expression for the response; its first group is the answer
 	TCP     int      `json:"tcp,omitempty"`   // for readiness: a port that must accept connections
 	Log     string   `json:"log,omitempty"`   // for readiness: a regular expression for a line of the process's output
-	Node    string   `json:"node,omitempty"`  // for the leader: the nodes or groups that are fixed primaries
+	Node    string   `json:"node,omitempty"`  // for a leader query: the nodes or groups that are always the primaries
 
-	Timeout time.Duration `json:"timeout_ns,omitempty"` // the timeout of one run of Command; 0 for the default
-	// the time between two runs; 0 adapts it to the duration of a run
+	Timeout time.Duration `json:"timeout_ns,omitempty"` // the timeout of one execution of Command; 0 means the default
+	// Interval is the time between two attempts of the query. If it is 0, the interval adapts to how long an attempt
+	// takes.
 	Interval time.Duration `json:"interval_ns,omitempty"`
 
 	Health *HealthSchedule `json:"health,omitempty"` // set if Command is a container's health check; nil in older plans
@@ -218,7 +230,8 @@ func (q Question) Asked() bool {
 	return q.HTTP != "" || q.Command != nil || q.TCP != 0 || q.Log != "" || q.Node != ""
 }
 
-// Shards returns the number of shards. It is the length of Slots if that is set, or else the setting shards, or else 1.
+// Shards returns the number of shards. It is the length of Slots if Slots is set, or else the value of the `shards`
+// setting, or else 1.
 func (t Target) Shards() int {
 	if len(t.Slots) > 0 {
 		return len(t.Slots)
@@ -232,47 +245,53 @@ func (t Target) Shards() int {
 
 // Load describes the stream of operations and how it is sent to the target.
 type Load struct {
-	Kind      string  `json:"kind,omitempty"` // workload's name; empty means kv
+	Kind      string  `json:"kind,omitempty"` // the workload's name; empty means kv
 	Keys      int     `json:"keys"`
-	Dist      string  `json:"dist"` // uniform, zipf, sequential, hot
+	Dist      string  `json:"dist"` // key distribution: uniform, zipf, sequential or hot
 	Zipf      float64 `json:"zipf,omitempty"`
 	ValueSize int     `json:"value_bytes"`
 	Mix       []Share `json:"mix"` // the probability of each kind of operation; the probabilities sum to 1
 	Closed    bool    `json:"closed,omitempty"`
-	Rate      float64 `json:"rate_per_s,omitempty"` // the absolute rate of an open loop
-	// the rate of an open loop as a fraction of the calibrated maximum, 0..1
-	OfMax     float64       `json:"rate_of_max,omitempty"`
-	Clients   int           `json:"clients"`              // connections (open loop) or concurrent callers (closed loop)
-	Endpoints string        `json:"endpoints"`            // leader, any, round_robin, nearest, or a node's name
-	Timeout   time.Duration `json:"timeout_ns"`           // timeout of one operation, from its call
-	Retries   int           `json:"retries,omitempty"`    // retries of a failed operation
-	Backoff   time.Duration `json:"backoff_ns,omitempty"` // delay before the first retry; doubles after each
-	Thin      []Thin        `json:"thin,omitempty"`       // load reductions by fixes, in order
-	Turns     *Turns        `json:"turns,omitempty"`      // time slices shared with another load; nil for a continuous load
+	Rate      float64 `json:"rate_per_s,omitempty"` // the absolute rate of an open-loop load
+	// OfMax is the rate of an open-loop load as a fraction, 0..1, of the maximum throughput that calibration measures.
+	OfMax   float64 `json:"rate_of_max,omitempty"`
+	Clients int     `json:"clients"` // connections (open loop) or concurrent callers (closed loop)
+	// where requests go: leader, any, round_robin, nearest, or a node's name
+	Endpoints string        `json:"endpoints"`
+	Timeout   time.Duration `json:"timeout_ns"`        // timeout of one operation, from its call
+	Retries   int           `json:"retries,omitempty"` // how often a failed operation is retried
+	// delay before the first retry; doubles with each further retry
+	Backoff time.Duration `json:"backoff_ns,omitempty"`
+	// the load reductions that load.thin fixes request, in time order
+	Thin  []Thin `json:"thin,omitempty"`
+	Turns *Turns `json:"turns,omitempty"` // time slices shared with another load; nil for a continuous load
 
-	// MaxClients is the size to which an open loop's pool grows when all clients are busy; 0 for a fixed pool.
+	// MaxClients is the size to which the client pool of an open-loop load grows when all clients are busy. 0 means a
+	// pool of fixed size.
 	MaxClients int `json:"max_clients,omitempty"`
 
 	Preload     bool    `json:"preload,omitempty"`      // write every key before the warm-up
-	Jitter      float64 `json:"jitter,omitempty"`       // share by which each backoff varies, up or down
-	RetryBudget float64 `json:"retry_budget,omitempty"` // retries allowed for each operation; 0 for no limit
+	Jitter      float64 `json:"jitter,omitempty"`       // fraction by which each backoff varies at random, up or down
+	RetryBudget float64 `json:"retry_budget,omitempty"` // ratio of allowed retries to operations; 0 means no limit
 
 	// Keepalive is the TCP keepalive interval of the built-in clients: 0 for the default, negative for none.
 	Keepalive time.Duration `json:"keepalive_ns,omitempty"`
 
-	// Tool replaces the built-in load generator. Only Kind, Mix, Closed, Timeout and Turns apply to it.
+	// Tool is an external load tool that replaces the built-in load generator. Only Kind, Mix, Closed, Timeout and
+	// Turns apply to a tool.
 	Tool *Tool `json:"tool,omitempty"`
 
 	HTTP *HTTPLoad `json:"http,omitempty"` // set if Kind is [HTTPKind]
 
-	// Compression is the ratio by which a value's padding compresses, 1 for none. Plans without it pad
-	// with one repeated character.
+	// Compression is the ratio by which a value's padding compresses; 1 means incompressible. If it is 0, values are
+	// padded with one repeated character.
 	Compression float64 `json:"value_compression,omitempty"`
 
-	Hot     float64     `json:"hot,omitempty"`     // the share of operations that go to [HotKey] under [HotDist], 0..1
-	Entries []LoadEntry `json:"entries,omitempty"` // timeline.load, in the order of their starts
+	// the fraction of operations that go to [HotKey] under [HotDist], 0..1
+	Hot     float64     `json:"hot,omitempty"`
+	Entries []LoadEntry `json:"entries,omitempty"` // the entries of timeline.load, ordered by start time
 
-	// the settings specific to the workload, with defaults filled in
+	// Settings holds the workload-specific settings, with defaults filled in.
 	Settings map[string]string `json:"settings,omitempty"`
 }
 
@@ -281,11 +300,11 @@ func (l Load) PoolSize() int { return max(l.Clients, l.MaxClients) }
 
 // These values of [Load.Endpoints] spread a load over all nodes.
 const (
-	RouteAny        = "any"         // each client has a node of its own
+	RouteAny        = "any"         // each client sends all its requests to the node assigned to it
 	RouteRoundRobin = "round_robin" // each request goes to the next node
 )
 
-// Share is one kind of operation and its probability.
+// Share is one kind of operation in a load's mix, and its probability.
 type Share struct {
 	Kind string  `json:"kind"` // put, get, cas, append, delete
 	P    float64 `json:"p"`
@@ -298,36 +317,39 @@ type Phase struct {
 	End   time.Duration `json:"end_ns"`
 }
 
-// Fault is one entry of the timeline.
+// Fault is one fault in the scenario's timeline.
 type Fault struct {
-	ID       string        `json:"id"` // f1, f2, ... in the file's order
-	Kind     string        `json:"kind"`
-	Start    time.Duration `json:"start_ns"`
-	End      time.Duration `json:"end_ns"`
-	On       string        `json:"on,omitempty"` // selector; resolved when the fault fires
-	From     string        `json:"from,omitempty"`
-	To       string        `json:"to,omitempty"`
-	Split    string        `json:"split,omitempty"` // the groups of a partition, such as "n1 | n2,n3"
-	Plane    string        `json:"plane,omitempty"` // the affected traffic: peer, client or both
-	Follow   string        `json:"follow,omitempty"`
-	Provider string        `json:"provider,omitempty"` // pinned provider; empty means chosen by probing
-	Profile  *Profile      `json:"profile,omitempty"`  // intensity over time; nil for constant
-	Params   Params        `json:"params"`
-	Line     int           `json:"line"`           // the line in the scenario file
-	When     *Trigger      `json:"when,omitempty"` // the event that triggers the fault; nil if it is injected at Start
+	ID     string        `json:"id"` // f1, f2, ... in the order of the scenario file
+	Kind   string        `json:"kind"`
+	Start  time.Duration `json:"start_ns"`
+	End    time.Duration `json:"end_ns"`
+	On     string        `json:"on,omitempty"` // node selector; resolved when the fault is injected
+	From   string        `json:"from,omitempty"`
+	To     string        `json:"to,omitempty"`
+	Split  string        `json:"split,omitempty"` // the groups of a partition, such as "n1 | n2,n3"
+	Plane  string        `json:"plane,omitempty"` // the affected traffic: peer, client or both
+	Follow string        `json:"follow,omitempty"`
+	// the injection mechanism; if empty, one that works on the host is chosen
+	Provider string   `json:"provider,omitempty"`
+	Profile  *Profile `json:"profile,omitempty"` // intensity over time; nil for constant
+	Params   Params   `json:"params"`
+	Line     int      `json:"line"`           // the line in the scenario file
+	When     *Trigger `json:"when,omitempty"` // the event that triggers the fault; nil if it is injected at Start
 }
 
-// Expectation is one entry of expect, as text; package expect parses it.
+// Expectation is one entry of the scenario's `expect` list, as text. Package expect parses the text.
 type Expectation struct {
 	Text string `json:"text"`
 	Line int    `json:"line"`
 	Col  int    `json:"col"`
 }
 
-// Ops describes the operation stream, which is endless and is a pure function of Load and Seed. Rows holds the first
-// operations. SHA256 covers the first Hashed operations (one JSON row per line), so that two plans can be compared.
+// Ops describes the stream of operations, which is endless and is a pure function of the plan's Load and Seed. Rows
+// holds the first operations of the stream. SHA256 is a hash of the first Hashed operations (one JSON row per line), so
+// that two plans can be compared.
 type Ops struct {
-	// the unit of due times: "ns", or "gaps" (mean gaps between operations) if calibration sets the rate
+	// Unit is the unit of [Row.Due]. It is "ns", or "gaps" if the rate is known only after calibration. One gap is the
+	// mean time between two operations.
 	Unit   string `json:"unit"`
 	Hashed int    `json:"hashed"`
 	SHA256 string `json:"sha256"`
@@ -340,7 +362,7 @@ type Row struct {
 	Due  float64 `json:"due"` // the scheduled send time in Ops.Unit; 0 for a closed loop
 	Kind string  `json:"kind"`
 	Key  string  `json:"key"`
-	// the value of a put or append, the new value of a cas, or a delete's tombstone
+	// Value is the value of a put or append, the new value of a compare-and-swap, or the tombstone of a delete.
 	Value string `json:"value,omitempty"`
 	Data  string `json:"data,omitempty"` // JSON payload of an operation that is not key-value
 }

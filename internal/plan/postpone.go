@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// PutOff returns a copy of the plan in which every time of a phase, fault, action or fix that is at or after from is
-// postponed by the given duration. This includes the ends of phases and faults.
+// PutOff returns a copy of the plan in which all times at or after from are postponed by the given duration. This
+// applies to the starts and ends of phases and faults, and to the times of actions and fixes.
 func (p *Plan) PutOff(from, by time.Duration) *Plan {
 	out := *p
 	move := func(times ...*time.Duration) {

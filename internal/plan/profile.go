@@ -6,19 +6,20 @@ import (
 	"time"
 )
 
-// A Profile is a fault's severity over time: 1 is the fault as written, 0 is no fault. Exactly one of Ramp, Step, Sine,
-// Flap and Trace is set.
+// A Profile is a fault's severity over time. Severity 1 is the fault as written in the scenario, and 0 is no fault.
+// Exactly one of Ramp, Step, Sine, Flap and Trace is set.
 type Profile struct {
 	Ramp  time.Duration `json:"ramp_ns,omitempty"`  // time to rise from 0 to 1; severity then stays at 1
 	Step  int           `json:"step,omitempty"`     // number of equal steps up to 1
 	Every time.Duration `json:"every_ns,omitempty"` // length of each step
 	Sine  time.Duration `json:"sine_ns,omitempty"`  // period of a wave from 0 to 1 and back
 	Flap  time.Duration `json:"flap_ns,omitempty"`  // period of alternating between 1 and 0
-	Duty  float64       `json:"duty,omitempty"`     // share of the Flap period at 1, 0..1
-	Trace []Point       `json:"trace,omitempty"`    // recorded severities; the last one persists
+	Duty  float64       `json:"duty,omitempty"`     // fraction of the Flap period with severity 1, 0..1
+	Trace []Point       `json:"trace,omitempty"`    // recorded severities; the last one lasts until the fault ends
 }
 
-// A Point of a trace sets the severity from the time At onwards. At is relative to the fault's start.
+// A Point is one entry of [Profile.Trace]. It sets the severity from the time At onwards, relative to the fault's
+// start.
 type Point struct {
 	At       time.Duration `json:"at_ns"`
 	Severity float64       `json:"severity"`
@@ -74,7 +75,8 @@ func (p *Profile) At(t time.Duration) (severity float64, until time.Duration) {
 	return severity, 0
 }
 
-// Steady returns the time until which the severity at t stays unchanged, but no later than limit.
+// Steady returns the first time after t at which the severity changes, or limit if the severity stays the same until
+// then.
 func (p *Profile) Steady(t, limit time.Duration) time.Duration {
 	severity, until := p.At(t)
 	for until > 0 && until < limit {
@@ -97,7 +99,7 @@ func stepSeverity(t, stepLength time.Duration, levels int) (float64, time.Durati
 	return float64(i) / float64(levels), time.Duration(i) * stepLength
 }
 
-// Peak returns the highest severity, at which the fault is measured.
+// Peak returns the highest severity of the profile. The fault's effect is measured at this severity.
 func (p *Profile) Peak() float64 {
 	if p == nil || p.Trace == nil {
 		return 1
@@ -129,7 +131,8 @@ func (k Kind) Scales() bool {
 	return false
 }
 
-// At returns the parameters d scaled to a severity above 0.
+// At returns a copy of the parameters d that is scaled to the given severity, which must be above 0. At severity 1 it
+// returns d itself.
 func (k Kind) At(d Params, severity float64) Params {
 	if severity == 1 {
 		return d

@@ -12,7 +12,7 @@ func TestProfileSeverityOverTime(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		profile *Profile
-		want    string // each severity in the first 4s, with its start time
+		want    string // each severity in the first 4s, preceded by the time when it starts
 		peak    float64
 		onOff   bool
 	}{

@@ -1,17 +1,17 @@
 package plan
 
-// A Protocol is a built-in client that a program or a service of a compose file can name in its field client.
+// A Protocol is a built-in client that a program or a compose service can name in its `client` field.
 type Protocol struct {
 	Name  string
 	Port  int  // the protocol's default port
-	Roles bool // brownout can ask a node for its role
-	SQL   bool // the client has a database, and may log in without a password
+	Roles bool // whether brownout can query a node for its role, such as leader
+	SQL   bool // whether the client selects a database, and may log in without a password
 	// Workloads lists the workloads that the client supports. nil means the workloads of the built-in target that has
 	// the protocol's name.
 	Workloads []string
 }
 
-// Protocols has one row for each built-in client. Package target has their dialers.
+// Protocols has one row for each built-in client. Package target has the code that connects with each of them.
 var Protocols = []Protocol{
 	{Name: "redis", Port: 6379, Roles: true},
 	{Name: "etcd", Port: 2379, Roles: true},

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// RateStepLeast is the shortest step of a [RateTrace]. Finer recordings are averaged.
+// RateStepLeast is the minimum length of a step of a [RateTrace]. Recordings with shorter steps are averaged.
 const RateStepLeast = 100 * time.Millisecond
 
 // A RateStep is a link's bandwidth from the time At onwards.
@@ -18,7 +18,8 @@ type RateStep struct {
 	Bits int64 // the bandwidth in bits per second
 }
 
-// A RateTrace is a bandwidth over time. It starts at 0s, its last step is as long as the one before, and it repeats.
+// A RateTrace is a link's bandwidth over time. It starts at 0s, and its last step lasts as long as the step before it.
+// The trace then repeats.
 type RateTrace []RateStep
 
 // ParseRates parses a trace such as "0s 10Mbit/s, 3s 1Mbit/s".
@@ -64,7 +65,8 @@ func (t RateTrace) Peak() (bits int64) {
 	return bits
 }
 
-// At returns the step that is active at a time of the replay, and its end. Both count from the start of the replay.
+// At returns the step that is active at the given time, and the time when that step ends. All times count from the
+// start of the replay.
 func (t RateTrace) At(at time.Duration) (s RateStep, end time.Duration) {
 	at = max(at, 0)
 	period := time.Hour // a trace of one step is constant, so any period will do

@@ -21,7 +21,7 @@ func RepeatedID(id string, n int) string {
 	return id + "." + strconv.Itoa(n)
 }
 
-// EntryID returns the id of the scenario's entry that id is a repetition of, or id itself.
+// EntryID returns the id of the scenario entry that the given id belongs to, such as "f1" for both "f1" and "f1.2".
 func EntryID(id string) string {
 	entry, _, _ := strings.Cut(id, ".")
 	return entry

@@ -7,12 +7,12 @@ import (
 	"brownout/internal/selector"
 )
 
-// assignReplicaSets sets each replica's replica set, and the number of leaders of that set.
+// assignReplicaSets records in each serving node which replica set it belongs to, and how many leaders that set has.
 func (t Target) assignReplicaSets(nodes Layout) {
 	groups := slices.DeleteFunc(t.NodeGroups(), func(g Group) bool { return !g.Serves })
 	sets := t.replicaSetsByGroup(groups, nodes)
 	order := []selector.Leadership{selector.NoLeader, selector.OneLeader, selector.ManyLeaders}
-	maxRank := map[string]int{} // by replica set: the highest index into order among the set's groups
+	maxRank := map[string]int{} // for each replica set, the highest index into order among its groups
 	for _, g := range groups {
 		set := sets[g.Name]
 		maxRank[set] = max(maxRank[set], slices.Index(order, t.leadership(g, nodes)))
@@ -25,12 +25,12 @@ func (t Target) assignReplicaSets(nodes Layout) {
 	}
 }
 
-// replicaSetsByGroup returns the replica set of each group, or nil if all groups form one unnamed set. A group that
-// declares no set joins the set of its fixed primary. The remaining groups form one set. An undeclared set is named
-// after its primary's group, or else after its first group.
+// replicaSetsByGroup returns the name of each group's replica set, or nil if all groups form one unnamed set. A group
+// that declares no set joins the set of its fixed primary node. The remaining groups form one set. An undeclared set is
+// named after its primary's group, or else after its first group.
 func (t Target) replicaSetsByGroup(groups []Group, nodes Layout) map[string]string {
 	sets := map[string]string{}
-	primaries := map[string]string{} // by group: the group of its fixed primary
+	primaries := map[string]string{} // for each group, the group of its fixed primary node
 	var primaryGroups []string
 	for _, g := range groups {
 		if g.Set != "" {
@@ -74,7 +74,8 @@ func (t Target) FixedLeaders(g Group, nodes Layout) Layout {
 	})
 }
 
-// leadership returns the number of leaders that a group of replicas declares, or that its program implies.
+// inferLeadership returns how many leaders a group of replicas has, as the group declares it or as its program implies
+// it.
 func (t Target) leadership(g Group, nodes Layout) selector.Leadership {
 	p := cmp.Or(g.Program, t.Program)
 	switch {

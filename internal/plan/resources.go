@@ -10,7 +10,7 @@ import (
 type Resources struct {
 	CPU         float64       `json:"cpu_percent,omitempty"` // 100 is one CPU
 	MemoryBytes int64         `json:"memory_bytes,omitempty"`
-	Latency     time.Duration `json:"disk_latency_ns,omitempty"` // added to each fsync and each uncached read
+	Latency     time.Duration `json:"disk_latency_ns,omitempty"` // delay added to each fsync and each uncached read
 	IOPS        int64         `json:"disk_iops,omitempty"`
 	Bandwidth   int64         `json:"disk_bytes_per_s,omitempty"`
 	Files       int64         `json:"files,omitempty"` // the maximum number of open file descriptors of each process
@@ -34,8 +34,8 @@ type ResourceMap map[string]Resources
 // AllNodes is the name that stands for every node.
 const AllNodes = "all"
 
-// Of returns the resources of a node. Each field comes from the node's own entry, or else from its group's, or else
-// from that of [AllNodes].
+// Of returns the resources of a node. Each field comes from the node's own entry, or else from its group's entry, or
+// else from the entry for [AllNodes].
 func (m ResourceMap) Of(node, group string) Resources {
 	return m[node].Over(m[group]).Over(m[AllNodes])
 }

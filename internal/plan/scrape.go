@@ -6,18 +6,20 @@ import (
 	"time"
 )
 
-// A Scrape names a Prometheus endpoint of each node.
+// A Scrape describes the Prometheus endpoint that brownout scrapes on each node.
 type Scrape struct {
 	Port  int           `json:"port"`
 	Path  string        `json:"path"`               // the URL path, including any query string
 	Every time.Duration `json:"every_ns,omitempty"` // the interval between scrapes; 0 for [ScrapeEvery]
-	Keep  []string      `json:"keep,omitempty"`     // metric names, in which * matches any text; nil keeps all
+	// names of the metrics to record, with * as a wildcard; nil records all
+	Keep []string `json:"keep,omitempty"`
 }
 
 // ScrapeEvery is the default interval between two scrapes of a node.
 const ScrapeEvery = time.Second
 
-// ScrapeOf returns the endpoint of a group's nodes, or nil. The target's endpoint applies to the serving groups.
+// ScrapeOf returns the Prometheus endpoint of a group's nodes, or nil if they have none. A group that serves clients
+// and has no endpoint of its own uses the target's.
 func (t Target) ScrapeOf(g Group) *Scrape {
 	if g.Metrics == nil && g.Serves {
 		return t.Metrics

@@ -1,7 +1,7 @@
 package plan
 
-// SharedNotes are the parts of [Kind.Mechanism] that describe a provider and not one fault. The manual describes each
-// provider once, and replaces these parts with their short forms.
+// SharedNotes maps the parts of [Kind.Mechanism] that describe a provider in general, and not one fault, to their short
+// forms. The manual describes each provider once, and uses the short forms elsewhere.
 var SharedNotes = map[string]string{
 	slowfsNote: "slowfs", netemNote: "", seccompNote: "", dmDelayNote: "", dmFlakeyNote: "", blockThrottleNote: "",
 	perCallNote: "",

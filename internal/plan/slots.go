@@ -12,7 +12,7 @@ const SlotCount = 16384
 // Slots divides the hash slots into shards. It holds the first slot of each shard, in ascending order from 0.
 type Slots []int
 
-// Shard returns the shard that has a slot.
+// Shard returns the index of the shard that owns a hash slot.
 func (s Slots) Shard(slot int) int {
 	next, _ := slices.BinarySearch(s, slot+1)
 	return max(next-1, 0)
@@ -35,8 +35,8 @@ func (s Slots) String() string {
 	return "[" + strings.Join(words, ", ") + "]"
 }
 
-// ShardSlots returns the slot ranges of the target's shards. If the shards come from the setting shards, the ranges
-// have equal sizes.
+// ShardSlots returns the hash slot ranges of the target's shards. If the shards come from the `shards` setting, the
+// ranges have equal sizes.
 func (t Target) ShardSlots() Slots {
 	if len(t.Slots) > 0 {
 		return t.Slots

@@ -12,7 +12,7 @@ import (
 type Space struct {
 	History   float64 // history.jsonl and history.bin
 	Telemetry float64 // telemetry.jsonl, stacks.jsonl and requests.jsonl
-	Traces    float64 // kvserver's stage records
+	Traces    float64 // kvserver's trace records of request stages
 	Data      float64 // the nodes' own files
 	Ops       float64
 	Guessed   bool // the rate is unknown before the run, so the estimate is a lower bound
@@ -21,16 +21,17 @@ type Space struct {
 // These sizes are in bytes. They were measured in runs of three nodes at 400 to 3000 operations per second.
 const (
 	historyPerOp     = 185
-	telemetryPerNode = 45e3 // per second, of which requests.jsonl takes 10e3 to 27e3
-	tracePerOp       = 15   // per operation on each node
+	telemetryPerNode = 45e3 // of which requests.jsonl takes 10e3 to 27e3
+	tracePerOp       = 15   // on each node
 	maxTraces        = 1 << 30
 	entryOverhead    = 100      // the size of a write in a node's log or state, excluding its value
-	spareSpace       = 32 << 20 // reports, logs and the reserves for a full disk
+	spareSpace       = 32 << 20 // for reports, logs, and the space reserved in case the disk fills up
 	defaultSegment   = 64 << 20
 )
 
-// guessedMax is the maximum throughput assumed before it is measured, in operations per second, and guessedPerClient is
-// the assumed throughput of one client. Both are low, so that no run is rejected for a rate that it would not reach.
+// guessedMaxOpsPerSec is the maximum throughput that is assumed before it has been measured, and
+// guessedOpsPerSecPerClient is the assumed throughput of one client. Both are low, so that no run is rejected for a
+// rate that it would not reach.
 const guessedMax, guessedPerClient = 1000, 50
 
 // Space estimates the disk space of the plan's run.
@@ -96,7 +97,7 @@ func (l Load) estimateVolume(length time.Duration) (ops, writes, written float64
 	return ops, writes, written, guessed
 }
 
-// writeShare returns the share of a mix that writes a whole value.
+// writeShare returns the fraction of a mix's operations that write a whole value.
 func writeShare(mix []Share) (share float64) {
 	for _, m := range mix {
 		if m.Kind == "put" || m.Kind == "cas" {
@@ -146,7 +147,7 @@ func (s Space) String() string {
 		RoughSize(s.History), RoughSize(s.Telemetry), traces, RoughSize(s.Data))
 }
 
-// Remedy names the settings that reduce the largest part.
+// Remedy returns advice on which settings would reduce the largest part of the estimate.
 func (s Space) Remedy() string {
 	switch slices.Max([]float64{s.History + s.Traces, s.Telemetry, s.Data}) {
 	case s.Data:
@@ -158,7 +159,7 @@ func (s Space) Remedy() string {
 	return "use a shorter timeline, a lower rate (workload.load.rate) or fewer preloaded keys (workload.keys.count)"
 }
 
-// RoughSize formats bytes with two or three digits.
+// RoughSize formats a number of bytes in MiB, GiB or TiB, with two or three digits.
 func RoughSize(bytes float64) string {
 	units := []string{"MiB", "GiB", "TiB"}
 	for bytes /= 1 << 20; bytes >= 1000 && len(units) > 1; units = units[1:] {

@@ -16,10 +16,11 @@ type Tool struct {
 	Output  Output            `json:"output,omitzero"`
 }
 
-// Output describes the measurements in a tool's output. The zero value accepts JSON lines with the standard keys.
+// Output describes how to parse the measurements in a load tool's output. The zero value accepts JSON lines with the
+// standard keys.
 type Output struct {
 	Format string            `json:"format,omitempty"` // [OutputJSON], [OutputIgnored], a key of [OutputPresets] or ""
-	Regex  string            `json:"regex,omitempty"`  // its named groups are the measurements
+	Regex  string            `json:"regex,omitempty"`  // regular expression whose named groups are the measurements
 	Keys   map[string]string `json:"json,omitempty"`   // for each measurement, its path in a JSON line
 	Where  map[string]string `json:"where,omitempty"`  // only JSON lines with these values at these paths are used
 }
@@ -27,7 +28,7 @@ type Output struct {
 // Values of [Output.Format].
 const (
 	OutputJSON    = "json"   // the tool is expected to print JSON lines
-	OutputIgnored = "ignore" // only the clients' link is measured
+	OutputIgnored = "ignore" // the output is not parsed; only the clients' network link is measured
 )
 
 // Expected reports whether the scenario declares that the tool prints measurements.
@@ -41,7 +42,7 @@ type OutputPreset struct {
 	Needs string // the command-line option that makes the tool print this output
 }
 
-// OutputPresets are the tools that [Output.Format] can name.
+// OutputPresets describes the output of well-known load tools, by the name that [Output.Format] uses.
 var OutputPresets = map[string]OutputPreset{
 	"pgbench": {Needs: "-P 1", Output: Output{
 		Regex: `progress: (?P<elapsed_s>[\d.]+) s, (?P<rate>[\d.]+) tps, lat (?P<latency_ms>\S+) ms stddev [^,]+` +
@@ -81,6 +82,6 @@ type Check struct {
 	Name    string            `json:"name"`
 	Command []string          `json:"command"`
 	Env     map[string]string `json:"env,omitempty"`
-	On      string            `json:"on,omitempty"` // selector; "" for the clients' namespace
+	On      string            `json:"on,omitempty"` // node selector; "" runs the command in the clients' namespace
 	Timeout time.Duration     `json:"timeout_ns"`
 }

@@ -6,25 +6,27 @@ import (
 	"time"
 )
 
-// Search holds the limits by which a run of a hunt or a crashtest is judged. In such a run, a node may also exit after
-// a disk.error.
+// Search holds the time limits by which a run of `brownout hunt` or `brownout crashtest` is judged. Such a run also
+// allows a node to exit after a disk.error fault.
 type Search struct {
-	// a shorter time without an acknowledged write does not count as a hang
+	// Recover is the recovery timeout. A shorter period without an acknowledged write does not count as a hang.
 	Recover time.Duration `json:"recover_ns"`
-	// a longer time without an acknowledged write fails the run, even if a node was not ready
+	// MaxStall is the longest allowed period without an acknowledged write. A longer period fails the run, even if a
+	// node was not ready.
 	MaxStall time.Duration `json:"max_stall_ns"`
 }
 
 // Trials divides a timeline into parts, called trials. A run starts each trial as soon as the store has recovered from
-// the previous one, instead of at its planned time. The run ends after the last trial, or after a trial from which the
-// store does not recover.
+// the previous trial, instead of at its planned time. The run ends after the last trial, or after a trial from which
+// the store does not recover.
 type Trials struct {
-	// the planned start times, ascending; a trial has the entries from its start to the next start
+	// Starts holds the planned start time of each trial, in ascending order. A trial consists of the timeline entries
+	// from its start to the next trial's start.
 	Starts  []time.Duration
 	Recover time.Duration // recovery timeout after each trial
 
-	// Hurry makes the run skip the time for latency baselines, and the rest of the wait for a trigger that has already
-	// fired.
+	// Hurry makes the run skip two waits: the time for measuring baseline latencies, and the rest of a trigger's
+	// timeout once the trigger has fired.
 	Hurry bool
 	// Heal is how long a fault waits for the nodes that it restarts, if Hurry is set.
 	Heal time.Duration
@@ -39,8 +41,9 @@ type TrialStep struct {
 	Actions []Action
 }
 
-// Steps returns the steps of the given trial of p. With [Trials.Hurry], a new step begins at each entry that is planned
-// after the latest possible end of a triggered fault. A run skips that step if the trigger expires.
+// Steps splits the given trial of p into steps. If [Trials.Hurry] is set, a new step begins at each entry that is
+// planned after the latest possible end of a fault that has a trigger. A run skips such a step if the trigger expires
+// without firing.
 func (t *Trials) Steps(p *Plan, trial int) []TrialStep {
 	inTrial := func(at time.Duration) bool {
 		return at >= t.Starts[trial] && (trial == len(t.Starts)-1 || at < t.Starts[trial+1])
@@ -73,7 +76,7 @@ func (t *Trials) Steps(p *Plan, trial int) []TrialStep {
 	return steps
 }
 
-// At returns a copy of the step that is moved to begin at start.
+// At returns a copy of the step whose times are shifted so that it begins at start.
 func (s TrialStep) At(start time.Duration) TrialStep {
 	moved := (&Plan{Faults: s.Faults, Actions: s.Actions}).PutOff(s.Start, start-s.Start)
 	return TrialStep{start, moved.Faults, moved.Actions}

@@ -7,23 +7,26 @@ import (
 	"time"
 )
 
-// A Trigger injects a fault at an event instead of a fixed time. It is armed at the fault's Start, and the fault then
-// lasts End-Start from the event on. The event is a log line, a function call or, if neither is set, a file operation.
+// A Trigger injects a fault when an event occurs instead of at a fixed time. The wait for the event begins at the
+// fault's Start, and the fault then lasts for End-Start from the event. The event is a log line (Log), a function call
+// (Function) or, if neither field is set, a file operation.
 type Trigger struct {
 	On string `json:"on"` // selector of the nodes to watch
 
 	Op   string `json:"op,omitempty"`   // one of [FileOps]; "" for any
-	File string `json:"file,omitempty"` // glob for the name or, with a slash, the path in the data
-	// the required previous operation on the same file, or [NoOp]; "" for any
+	File string `json:"file,omitempty"` // glob for the file's name or, with a slash, its path in the data directory
+	// Previous is the operation that must precede the call on the same file, or [NoOp]. "" accepts any operation.
 	Previous string `json:"previous,omitempty"`
-	Hold     string `json:"hold,omitempty"` // [HoldBefore], the default, or [HoldAfter] the call takes effect
+	// Hold states whether the fault is injected before the call takes effect ([HoldBefore], the default) or after
+	// ([HoldAfter]).
+	Hold string `json:"hold,omitempty"`
 
 	Log      string `json:"log,omitempty"`      // text or regular expression in a line of stdout or stderr
 	Function string `json:"function,omitempty"` // a suffix of the function's name
 
-	// which occurrence of the event on one node fires the trigger; default 1
+	// Nth states which occurrence of the event on one node fires the trigger. The default is 1.
 	Nth    int           `json:"nth,omitempty"`
-	After  string        `json:"after,omitempty"`     // id of a fault that is injected before the trigger is armed
+	After  string        `json:"after,omitempty"`     // id of a fault that must be injected before the wait begins
 	Within time.Duration `json:"within_ns,omitempty"` // the time from the fault's Start until the trigger expires
 }
 
@@ -41,7 +44,7 @@ var FileOps = []string{
 	"fsync", "write", "read", "open", "create", "rename", "unlink", "truncate", "fallocate", "mkdir", "rmdir", "link",
 }
 
-// OnFile reports whether t waits for a file operation. A nil trigger does not.
+// OnFile reports whether t waits for a file operation. It returns false if t is nil.
 func (t *Trigger) OnFile() bool { return t != nil && t.Log == "" && t.Function == "" }
 
 // String describes the event, as in `before rename #2 of "*.snap" on leader`.

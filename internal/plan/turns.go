@@ -2,8 +2,9 @@ package plan
 
 import "time"
 
-// Turns describes the time slices of a load that shares the host with another load. Equal slices alternate in the order
-// ABBA, so that a drift in the host's performance affects both loads equally. Second is set for load B.
+// Turns describes the time slices of a load that shares the host with another load. The two loads, A and B, take turns
+// in slices of equal length and in the order ABBA, so that a drift in the host's performance affects both equally.
+// Second is set for load B.
 type Turns struct {
 	Slice  time.Duration `json:"slice_ns"`
 	Second bool          `json:"second,omitempty"`
@@ -24,13 +25,14 @@ func (t Turns) Has(at time.Duration) bool {
 	return n == own[0] || n == own[1]
 }
 
-// When converts time spent in the load's own slices to time since its start.
+// When converts a time that counts only the load's own slices to the elapsed time since the load's start. It is the
+// inverse of [Turns.Offered].
 func (t Turns) When(offered time.Duration) time.Duration {
 	n := offered / t.Slice
 	return (4*(n/2)+t.ownSlices()[n%2])*t.Slice + offered%t.Slice
 }
 
-// Offered converts time since the load's start to time spent in its own slices.
+// Offered returns how much of the elapsed time since the load's start falls into the load's own slices.
 func (t Turns) Offered(at time.Duration) time.Duration {
 	at = max(at, 0)
 	sum := at / (4 * t.Slice) * 2 * t.Slice

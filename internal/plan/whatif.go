@@ -2,16 +2,18 @@ package plan
 
 import "time"
 
-// WhatIf is the experiment of brownout whatif: time slices, in each of which at most one resource is changed.
+// WhatIf is the plan of a `brownout whatif` experiment. The experiment consists of time slices, and changes at most one
+// resource in each slice to measure its effect.
 type WhatIf struct {
 	Start     time.Duration `json:"start_ns"`
 	Slice     time.Duration `json:"slice_ns"`
 	Rounds    int           `json:"rounds"`
-	Metric    string        `json:"metric"` // such as p50(put) or throughput
+	Metric    string        `json:"metric"` // the metric to compare, such as p50(put) or throughput
 	Resources []Subject     `json:"resources"`
-	// the index in Resources of each trial's resource; every round has each resource once
+	// Order holds, for each trial, the index in Resources of the resource that the trial changes. Every round has each
+	// resource once.
 	Order []int    `json:"order"`
-	Notes []string `json:"notes,omitempty"` // differences from the scenario
+	Notes []string `json:"notes,omitempty"` // descriptions of how the experiment differs from the scenario
 }
 
 // A Subject is one resource of a [WhatIf] experiment, and describes how its trials change the resource. A Subject
@@ -23,10 +25,12 @@ type Subject struct {
 	Nodes   []string    `json:"nodes,omitempty"`
 	Links   [][2]string `json:"links,omitempty"` // directed links, each as {from, to}
 
-	Lift   Device   `json:"lift,omitempty"`   // the device whose limits and delays in the scenario [Relieved] removes
-	Faults []string `json:"faults,omitempty"` // the faults that [Relieved] suspends
-	Aside  bool     `json:"aside,omitempty"`  // the gain measured under [Relieved] is credited to another resource
-	Delay  Device   `json:"delay,omitempty"`  // the device that [Delayed] slows down
+	// Lift is the device whose limits and delays, as set in the scenario, the treatment [Relieved] removes.
+	Lift   Device   `json:"lift,omitempty"`
+	Faults []string `json:"faults,omitempty"` // ids of the faults that the treatment [Relieved] suspends
+	// Aside is set if the gain measured under the treatment [Relieved] is credited to another resource.
+	Aside bool   `json:"aside,omitempty"`
+	Delay Device `json:"delay,omitempty"` // the device that the treatment [Delayed] slows down
 }
 
 // A Device is a kind of hardware that can be slowed down.
@@ -49,13 +53,13 @@ const (
 	Delayed   Treatment = "delayed"  // like Relieved, but with a small added delay
 )
 
-// CPUSlowdown is the share by which [Delayed] raises CPU time.
+// CPUSlowdown is the fraction by which the treatment [Delayed] increases CPU time.
 const CPUSlowdown = 0.5
 
 // A TimeSlice is one slice of a [WhatIf].
 type TimeSlice struct {
 	Treatment Treatment
-	Resource  int // the index in WhatIf.Resources; for [Unchanged], that of the trial that follows
+	Resource  int // index in [WhatIf.Resources]; for [Unchanged], the next trial's resource
 }
 
 // Treatments returns the treatment of each slice of one trial. The baseline that begins the next trial also serves as
