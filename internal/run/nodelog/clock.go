@@ -9,18 +9,19 @@ import (
 	"brownout/internal/run"
 )
 
-// A Clock converts the timestamps of one log file to run time. It reads only a timestamp at the start of a line or in
-// a time field, and only one that lies within the run; every other line has no time.
+// A Clock converts the timestamps in one log file to times relative to the run's time zero. It recognizes a timestamp
+// only at the start of a line or in a time field, and only if the timestamp lies within the run. Every other line has
+// no time.
 type Clock struct {
-	Zero     time.Time     // wall-clock time at the run's zero
+	Zero     time.Time     // wall-clock time at the run's time zero
 	From, To time.Duration // start and end of the run, relative to Zero
 
-	offset      time.Duration // UTC offset of the timestamps without a zone
-	offsetKnown bool          // whether offset is known
+	offset      time.Duration // UTC offset of the log's timestamps that have no time zone
+	offsetKnown bool          // whether offset has been determined
 }
 
 // ClockOf returns the clock for a run that lasted until end or until its last event, whichever is later. The clock's
-// Zero is unset if the run did not record it.
+// [Clock.Zero] is unset if the run did not record its wall-clock start time.
 func ClockOf(events []run.Event, end int64) Clock {
 	const slack = 5 * time.Second // how far a timestamp may lie outside the recorded events
 	var c Clock
@@ -52,8 +53,9 @@ var (
 	dateLayouts  = []string{"2006-01-02", "2006/01/02", "2 Jan 2006", "Jan _2", "0102"}
 )
 
-// Time returns the run time of a line and whether it has one. coarse is true if the timestamp has only whole seconds.
-// Lines must be passed in order: the first timestamp without a zone fixes the file's UTC offset.
+// Time returns the time of a log line relative to the run's time zero; ok is false if the line has no usable timestamp.
+// coarse is true if the timestamp has only whole seconds. Lines must be passed in order, because the first timestamp
+// without a time zone determines the UTC offset of the whole file.
 func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 	text, inTimeField := timeField(line)
 	if c.Zero.IsZero() {
@@ -84,7 +86,7 @@ func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 		t, ok = c.resolve(date, timeOfDay, c.offset)
 		return t, coarse, ok
 	}
-	// Try UTC first. Otherwise accept another zone only if it is the only one that puts the timestamp inside the run.
+	// Try UTC first. Otherwise accept another time zone only if no other zone also puts the timestamp inside the run.
 	if t, ok = c.resolve(date, timeOfDay, 0); ok {
 		c.offsetKnown = true
 		return t, coarse, true
@@ -106,8 +108,8 @@ func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 
 func (c *Clock) isInRun(t time.Duration) bool { return c.From <= t && t <= c.To }
 
-// resolve returns the run time that matches timeOfDay and, unless it is empty, date, in the zone with the given UTC
-// offset. ok is false unless exactly one time inside the run matches.
+// resolve returns the time in the run that matches timeOfDay and date in the time zone with the given UTC offset. An
+// empty date matches any day. ok is false unless exactly one time inside the run matches.
 func (c *Clock) resolve(date, timeOfDay string, offset time.Duration) (t time.Duration, ok bool) {
 	parsed, err := time.Parse("15:04:05", timeOfDay)
 	if err != nil {
@@ -141,14 +143,14 @@ func matchesDate(date string, t time.Time) bool {
 	return false
 }
 
-// utcOffset parses Z, UTC, +hh:mm or +hhmm.
+// parseUTCOffset parses a time zone that is written as Z, UTC, +hh:mm or +hhmm.
 func utcOffset(zone string) time.Duration {
 	n, _ := strconv.Atoi(strings.ReplaceAll(zone, ":", "")) // 0 for Z and UTC
 	return time.Duration(n/100)*time.Hour + time.Duration(n%100)*time.Minute
 }
 
-// timeField returns the rest of a JSON or logfmt line, starting at the value of its time field. If the line has no such
-// field, it returns the whole line and false.
+// findTimeField returns the rest of a JSON or logfmt line, starting at the value of its time field. If the line has no
+// such field, it returns the whole line and false.
 func timeField(line string) (text string, found bool) {
 	if strings.HasPrefix(line, "{") {
 		for _, name := range timeFields {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// midnightClock returns the clock of a 30 s run that crosses midnight after 10 s.
+// newMidnightClock returns the clock of a 30 s run that crosses midnight after 10 s.
 func midnightClock() *Clock {
 	return &Clock{Zero: time.Date(2026, 2, 6, 23, 59, 50, 0, time.UTC), From: -2 * time.Second, To: 30 * time.Second}
 }

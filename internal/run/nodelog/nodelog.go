@@ -14,18 +14,18 @@ import (
 // logFileNames are the names of the log files in a node's directory.
 var logFileNames = [2]string{"stderr.log", "stdout.log"}
 
-// Bounds on what is read and reported.
+// Limits on how much of a log is read and reported.
 const (
-	maxReadBytes = 4 << 20 // per file, between two marks
-	maxLineBytes = 300     // per reported line
+	maxReadBytes = 4 << 20 // bytes read from each file between two marks
+	maxLineBytes = 300     // length of each reported line
 	tailLines    = 20
 	tailBytes    = 16 << 10
 )
 
-// A Mark is a position in a node's logs: the size of each file at some time.
+// A Mark is a position in a node's logs, given as the size of each log file at some moment.
 type Mark = [len(logFileNames)]int64
 
-// A Log is the output of one node.
+// A Log gives access to the stderr and stdout log files of one node.
 type Log struct {
 	FS  fs.FS
 	Dir string // the node's directory in FS
@@ -44,9 +44,11 @@ func (l Log) End() (m Mark) {
 	return m
 }
 
-// Failed describes a node that runs but does not work. marks are the log positions at the start of each fault, in
-// order; without any, the whole log is searched. Failed reports an error of the most severe rank found: the first such
-// line after the latest mark that is followed by one.
+// Failed describes a node whose process is running but does not work. marks are the log positions at the start of each
+// fault, in order; if there are none, the whole log is searched.
+//
+// The result quotes one of the most severe error lines. If several lines are equally severe, Failed prefers the lines
+// logged during the latest fault, and among those the first.
 func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
 	if len(marks) == 0 {
 		marks = []Mark{{}}
@@ -65,7 +67,7 @@ func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
 	return l.describe(node, state, best)
 }
 
-// Exited describes a node whose process exited. reason is the line that [Log.ExitReason] returned.
+// Exited describes a node whose process exited. reason is the log line that [Log.ExitReason] returned.
 func (l Log) Exited(node, state, reason string) run.FailedNode {
 	found := logLine{text: reason}
 	end := l.End()
@@ -79,7 +81,7 @@ func (l Log) Exited(node, state, reason string) run.FailedNode {
 // ExitReason returns the log line that explains the exit of a process, or "". started is the log position at which the
 // process started. exitedWithError is true if the process exited with an error code and was not killed.
 func (l Log) ExitReason(started Mark, exitedWithError bool) string {
-	const maxRecentLines = 100 // the process probably survived any error before these lines
+	const maxRecentLines = 100 // an error before this many final lines probably did not end the process
 	end := l.End()
 	lines := l.lines(Mark{max(end[0]-maxReadBytes, started[0]), max(end[1]-maxReadBytes, started[1])}, end)
 	if found := mostSevere(lines, rankFatal); found.rank == rankFatal {
@@ -104,8 +106,8 @@ func (l Log) ExitReason(started Mark, exitedWithError bool) string {
 	return stderr[len(stderr)-1].displayText()
 }
 
-// describe returns the [run.FailedNode] that quotes found as the first error, with the tail of the file that holds that
-// line. If the file is unknown, it uses the first file that has any lines.
+// describe returns a [run.FailedNode] that quotes the line found as its first error, together with the tail of the file
+// that contains the line. If that file is unknown, describe uses the first file that has any lines.
 func (l Log) describe(node, state string, found logLine) run.FailedNode {
 	out := run.FailedNode{Node: node, State: state, FirstError: found.displayText()}
 	end := l.End()
@@ -125,12 +127,12 @@ func (l Log) describe(node, state string, found logLine) run.FailedNode {
 	return out
 }
 
-// lines returns the non-blank lines between two marks, file by file.
+// readLines returns the non-blank lines between two marks, file by file.
 func (l Log) lines(from, to Mark) (out []logLine) {
 	for i, name := range logFileNames {
 		f, err := l.FS.Open(path.Join(l.Dir, name))
 		if err != nil {
-			continue // the node never wrote, or the run was copied without its logs
+			continue // the node never wrote to this file, or the run was copied without its logs
 		}
 		var b []byte
 		if at, ok := f.(io.ReaderAt); ok {
@@ -155,7 +157,7 @@ func (l Log) lines(from, to Mark) (out []logLine) {
 	return out
 }
 
-// mostSevere returns the first of the lines with the highest rank. Ranks above maxRank count as maxRank.
+// findMostSevere returns the first line that has the highest rank. Ranks above maxRank count as maxRank.
 func mostSevere(lines []logLine, maxRank rank) (best logLine) {
 	for _, l := range lines {
 		l.rank = min(rankOf(l.withException()), maxRank)

@@ -122,7 +122,7 @@ java.net.ConnectException: Connection refused
 func TestFailedPicksMostSevereErrorAfterAFault(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		parts []string // pieces of the log; a fault begins between each two
+		parts []string // consecutive pieces of the log; a fault begins at each boundary
 		want  string
 	}{
 		{"before any fault", []string{"ERROR early\n", "INFO well\n"}, ""},

@@ -11,7 +11,7 @@ import (
 // A logLine is one line of a node's log.
 type logLine struct {
 	file, text string
-	exception  string // the exception that the following lines report for this line, if any
+	exception  string // the exception that a later line reports for this line, if any
 	rank       rank
 }
 
@@ -20,15 +20,16 @@ type rank int
 
 const (
 	rankHarmless     rank = iota
-	rankRoutineError      // an error that every node logs while it starts or a peer is down
+	rankRoutineError      // an error that every node logs while it starts or while a peer is down
 	rankPlainWarning      // a warning that names no error
 	rankWarning
 	rankError
-	rankRootCause // names a broken disk, damaged data or an exhausted resource
+	rankRootCause // a line that names a broken disk, damaged data or an exhausted resource
 	rankFatal
 )
 
-// maxRankedBytes is the length of the prefix of a line that rankOf examines. The rest is usually a stack trace.
+// maxRankedBytes is the number of bytes at the start of a line that rankLine examines. The rest is usually a stack
+// trace.
 const maxRankedBytes = 1 << 10
 
 // lazyRegexp returns a function that compiles expr at its first call and returns the result.
@@ -40,7 +41,7 @@ const levelWords = `trace|debug|info|notice|warn|warning|error|crit|critical|ale
 
 var (
 	// levelPattern has one group for each way to write a log level: as a field, in brackets, in capitals, as a prefix,
-	// as glog's letter and as Redis' symbol.
+	// as glog's single letter, and as Redis' single symbol.
 	levelPattern = lazyRegexp(`(?i:\b(?:level|severity)"?[=:] ?"?(` + levelWords + `)\b)` +
 		`|(?i:\[(` + levelWords + `|trc|dbg|inf|wrn|err|ftl) *\])` +
 		`|\b(` + strings.ToUpper(levelWords) + `|SEVERE)\b` +
@@ -94,7 +95,7 @@ func rankOf(text string) rank {
 		if !isFrame(text) && errorWordPattern().MatchString(text) {
 			r = rankWarning
 		}
-	default: // a warning, which is also the highest level of Redis
+	default: // a warning level; Redis has no level above warning
 		if errorFieldPattern().MatchString(text) {
 			r = rankError
 		} else if errorWordPattern().MatchString(text) {
@@ -114,7 +115,8 @@ func rankOf(text string) rank {
 	return r
 }
 
-// isFrame reports whether a line is indented, and so continues the previous line as the frames of a stack trace do.
+// isStackFrame reports whether a line is indented. Such a line continues the previous line, as the frames of a stack
+// trace do.
 func isFrame(text string) bool { return strings.HasPrefix(text, "\t") || strings.HasPrefix(text, "  ") }
 
 // withException returns the text of the line, followed by its exception if it has one.
@@ -125,7 +127,8 @@ func (l logLine) withException() string {
 	return strings.TrimSuffix(l.text, ":") + ": " + l.exception
 }
 
-// displayText returns the line as a result quotes it, truncated. A JSON line is reduced to its message and its error.
+// displayText returns the line in the form in which a run's result quotes it. The text is truncated, and a JSON line is
+// reduced to its message and its error.
 func (l logLine) displayText() string {
 	text := strings.TrimSpace(l.withException())
 	var j struct{ Msg, Message, Error, Err string }

@@ -48,7 +48,7 @@ func Scan(fsys fs.FS, name string, visit func(Entry)) error {
 	}
 }
 
-// A Severity classifies a line for display.
+// A Severity classifies a log line for display.
 type Severity int
 
 // Severities, in rising order.
@@ -59,7 +59,8 @@ const (
 	Fatal // a crash, a broken disk, damaged data or an exhausted resource
 )
 
-// Severity classifies the line by its log level and its words. It is too slow to call for each of a million lines.
+// Severity classifies the line by its log level and its wording. It is slow, so do not call it for every line of a
+// large log.
 func (e Entry) Severity() Severity {
 	return [...]Severity{
 		rankHarmless: Info, rankRoutineError: Warning, rankPlainWarning: Warning, rankWarning: Warning,
@@ -67,9 +68,10 @@ func (e Entry) Severity() Severity {
 	}[rankOf(e.Text)]
 }
 
-// Is reports whether the entry is the line that a result quotes as a failed node's first error.
+// Is reports whether the entry is the log line that a run's result quotes as a failed node's first error.
 func (e Entry) Is(firstError string) bool {
-	// firstError holds the decoded text of a JSON line, so only its first word is certain to appear in the raw text.
+	// If the line is JSON, firstError holds its decoded text, so only the first word is certain to appear in the raw
+	// line.
 	word := firstError[:strings.IndexAny(firstError+" ", " :\"\\<>&")]
 	if firstError == "" || !strings.Contains(e.Text, word) {
 		return false
