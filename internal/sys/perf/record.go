@@ -7,9 +7,9 @@ type Kind uint8
 
 // Kinds of records.
 const (
-	Running Kind = iota + 1 // a thread was on a CPU
-	Leaving                 // a thread is being switched off its CPU
-	Lost                    // the buffer was full; N records are missing
+	Running Kind = iota + 1 // a periodic sample of a thread that was running on a CPU
+	Leaving                 // a sample of a thread that was being switched off its CPU
+	Lost                    // the ring buffer was full, and Record.N records are missing
 )
 
 // A Record is one entry of the kernel's ring buffer.
@@ -72,7 +72,7 @@ func decodeRecord(b []byte, onCPUEvents map[uint64]bool) (r Record, ok bool) {
 			Stack: b[40 : 40+8*n],
 		}
 		if onCPUEvents[u64(b[8:])] {
-			// The period of this event is a duration rather than an event count.
+			// For this event, the period is a duration rather than an event count, so count the record as one sample.
 			r.Kind = Running
 			r.N = 1
 		}

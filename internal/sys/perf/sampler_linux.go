@@ -16,13 +16,13 @@ import (
 
 // Options configures a [Sampler].
 type Options struct {
-	Hz     int // samples per second and CPU
-	Leaves int // approximate off-CPU samples per second and CPU
+	Hz     int // number of samples of running threads, per second on each CPU
+	Leaves int // approximate number of samples at context switches, per second on each CPU
 	Depth  int // maximum stack depth; outer frames are dropped
-	Ring   int // ring buffer bytes per CPU, a power of two of pages
+	Ring   int // size of each CPU's ring buffer in bytes; must be the page size times a power of two
 }
 
-// A Sampler records stacks. Only one goroutine may read it.
+// A Sampler records the stacks of the host's threads. Only one goroutine may call its Read method.
 type Sampler struct {
 	rings       []*ring
 	eventFDs    []int
@@ -89,7 +89,7 @@ func (s *Sampler) openEvent(a *unix.PerfEventAttr, cpu int) (fd int, id uint64, 
 		return 0, 0, explainOpenError(err)
 	}
 	s.eventFDs = append(s.eventFDs, fd)
-	// PERF_EVENT_IOC_ID writes through its argument.
+	// The PERF_EVENT_IOC_ID ioctl stores the event's identifier in id.
 	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.PERF_EVENT_IOC_ID,
 		uintptr(unsafe.Pointer(&id))); errno != 0 {
 		return 0, 0, fmt.Errorf("identify perf event: %w", errno)
@@ -183,7 +183,7 @@ func (r *ring) read(f func([]byte)) {
 	tail := r.page.Data_tail
 	size := uint64(len(r.data))
 	for tail < head {
-		at := tail % size // records and the buffer are multiples of 8 bytes, so a header is never torn
+		at := tail % size // records and the buffer are multiples of 8 bytes, so a header never wraps around
 		n := uint64(*(*uint16)(unsafe.Pointer(&r.data[at+6])))
 		if n < 8 || n > head-tail {
 			tail = head // should not happen; drop the remaining records rather than loop forever
