@@ -41,7 +41,7 @@ func measureCostOnThisThread(n int) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	go func() { // returns when the filtered thread exits
+	go func() { // this goroutine returns when the filtered thread exits
 		defer l.Close()
 		_ = l.Serve(func(c Call) { l.Continue(c.ID) })
 	}()
@@ -55,7 +55,7 @@ func onDisposableThread(f func()) {
 		defer close(done)
 		runtime.LockOSThread() // never unlocked, so the changes that f makes to the thread end with the thread
 		if unix.Gettid() == os.Getpid() {
-			onDisposableThread(f) // gets another thread, since this goroutine occupies the main thread
+			onDisposableThread(f) // the nested call gets another thread, since this goroutine occupies the main thread
 			runtime.UnlockOSThread()
 			return
 		}

@@ -124,7 +124,8 @@ func Install(calls []int) (*Listener, error) {
 		return nil, fmt.Errorf("install seccomp filter: %w", err)
 	}
 	unix.CloseOnExec(int(fd))
-	// With this flag, a reply runs the caller immediately on this CPU, which halves the cost of an interception.
+	// With this flag, the kernel runs the blocked thread on the listener's CPU immediately after a reply, which halves
+	// the cost of an interception.
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, fd, notifSetFlags, flagSyncWakeUp)
 	return &Listener{int(fd)}, nil
 }
@@ -144,8 +145,8 @@ func buildFilter(calls []int) []unix.SockFilter {
 	return append(p, unix.SockFilter{Code: ret, K: retAllow}, unix.SockFilter{Code: ret, K: retUserNotif})
 }
 
-// Serve passes every call to f until no filtered thread is left, or the listener is closed while idle. f answers with
-// Continue or Fail, at once or later.
+// Serve passes every intercepted call to f, until no filtered thread is left or the listener is closed while idle. f
+// must answer each call with [Listener.Continue] or [Listener.Fail], immediately or later.
 func (l *Listener) Serve(f func(Call)) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -186,7 +187,7 @@ func (l *Listener) send(r response) {
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifSend, uintptr(unsafe.Pointer(&r)))
 }
 
-// Waits reports whether the caller is still blocked in the call.
+// Waits reports whether the thread that made the intercepted call with this ID is still blocked in it.
 func (l *Listener) Waits(id uint64) bool {
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifIDValid, uintptr(unsafe.Pointer(&id)))
 	return errno == 0

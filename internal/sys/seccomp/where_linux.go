@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Path gives the argument positions of a path in a system call.
+// A Path holds the positions of a system call's path argument and of its directory descriptor argument. dirArg is -1 if
+// the call has no directory descriptor.
 type Path struct{ pathArg, dirArg int }
 
 // Syncs, Writes and Reads list system calls whose first argument is a file descriptor.
@@ -22,8 +23,9 @@ var (
 // Syncfs lists the calls that sync whole file systems. sync(2) has no arguments, so [Call.Where] does not apply to it.
 var Syncfs = []int{unix.SYS_SYNCFS, unix.SYS_SYNC}
 
-// Where returns the path of a call's file as the caller sees it, or a name such as "pipe:[7]". The caller can change
-// its memory at any time, so this is not a security boundary.
+// Where returns the path of the file that the call operates on, as the calling thread sees it, or a name such as
+// "pipe:[7]". The calling process can change its memory at any time, so the result must not be used for security
+// decisions.
 func (c Call) Where() (string, error) {
 	p, ok := Opens[c.NR]
 	if !ok {
