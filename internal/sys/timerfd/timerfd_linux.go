@@ -13,9 +13,10 @@ import (
 
 // A Timer sleeps precisely by means of a timerfd. Only one goroutine may use it at a time.
 type Timer struct {
-	f    *os.File
-	raw  syscall.RawConn
-	poll func(fd uintptr) bool // the method value of expired, created only once
+	f   *os.File
+	raw syscall.RawConn
+	// the armUnlessExpired method, stored so that each sleep does not create a new method value
+	poll func(fd uintptr) bool
 
 	deadline time.Time
 	errno    syscall.Errno
@@ -70,8 +71,9 @@ func (t *Timer) Sleep(ctx context.Context, until time.Time) error {
 	return ctx.Err()
 }
 
-// expired reports whether the wait is over, and otherwise sets the timer. That also clears earlier expirations, so the
-// file is never read. The system call is raw, so that the runtime's monitor thread stays asleep.
+// armUnlessExpired returns true if the deadline has passed or the timer cannot be set. Otherwise it sets the timer to
+// the deadline, which also clears earlier expirations, so the file is never read. It makes a raw system call, so that
+// the runtime's sysmon thread is not woken.
 func (t *Timer) expired(fd uintptr) bool {
 	d := time.Until(t.deadline)
 	if d <= 0 {
