@@ -49,7 +49,7 @@ var (
 		`(\d\d:\d\d:\d\d(?:[.,]\d{1,9})?)( ?(?:Z|UTC|[-+]\d\d:?\d\d)\b)?`)
 	// epochPattern matches a Unix time in seconds or milliseconds.
 	epochPattern = lazyRegexp(`^(\d{10}(?:\.\d+)?|\d{13})\b`)
-	timeFields   = []string{`"ts":`, `"time":`, `"timestamp":`, `"@timestamp":`}
+	jsonTimeKeys = []string{`"ts":`, `"time":`, `"timestamp":`, `"@timestamp":`}
 	dateLayouts  = []string{"2006-01-02", "2006/01/02", "2 Jan 2006", "Jan _2", "0102"}
 )
 
@@ -57,7 +57,7 @@ var (
 // coarse is true if the timestamp has only whole seconds. Lines must be passed in order, because the first timestamp
 // without a time zone determines the UTC offset of the whole file.
 func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
-	text, inTimeField := timeField(line)
+	text, inTimeField := findTimeField(line)
 	if c.Zero.IsZero() {
 		return 0, false, false
 	}
@@ -80,7 +80,7 @@ func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 	coarse = len(timeOfDay) == len("15:04:05")
 	switch {
 	case zone != "":
-		t, ok = c.resolve(date, timeOfDay, utcOffset(zone))
+		t, ok = c.resolve(date, timeOfDay, parseUTCOffset(zone))
 		return t, coarse, ok
 	case c.offsetKnown:
 		t, ok = c.resolve(date, timeOfDay, c.offset)
@@ -144,16 +144,16 @@ func matchesDate(date string, t time.Time) bool {
 }
 
 // parseUTCOffset parses a time zone that is written as Z, UTC, +hh:mm or +hhmm.
-func utcOffset(zone string) time.Duration {
+func parseUTCOffset(zone string) time.Duration {
 	n, _ := strconv.Atoi(strings.ReplaceAll(zone, ":", "")) // 0 for Z and UTC
 	return time.Duration(n/100)*time.Hour + time.Duration(n%100)*time.Minute
 }
 
 // findTimeField returns the rest of a JSON or logfmt line, starting at the value of its time field. If the line has no
 // such field, it returns the whole line and false.
-func timeField(line string) (text string, found bool) {
+func findTimeField(line string) (text string, found bool) {
 	if strings.HasPrefix(line, "{") {
-		for _, name := range timeFields {
+		for _, name := range jsonTimeKeys {
 			if before, value, ok := strings.Cut(line, name); ok && !strings.Contains(before[1:], "{") {
 				return strings.TrimLeft(value, ` "`), true
 			}

@@ -9,11 +9,11 @@ import (
 )
 
 // newMidnightClock returns the clock of a 30 s run that crosses midnight after 10 s.
-func midnightClock() *Clock {
+func newMidnightClock() *Clock {
 	return &Clock{Zero: time.Date(2026, 2, 6, 23, 59, 50, 0, time.UTC), From: -2 * time.Second, To: 30 * time.Second}
 }
 
-func TestClockReadsTimestamps(t *testing.T) {
+func TestClockParsesCommonLogTimestampFormats(t *testing.T) {
 	for line, want := range map[string]string{
 		`2026-02-06T23:59:51.250Z [INFO]  n1.raft: entering follower state`: "1.25s",
 		`{"level":"warn","ts":"2026-02-07T00:00:01.5Z","msg":"slow"}`:       "11.5s",
@@ -43,7 +43,7 @@ func TestClockReadsTimestamps(t *testing.T) {
 		`99:99:99`:                                                          "none",
 	} {
 		got := "none"
-		if at, coarse, ok := midnightClock().Time(line); ok && coarse {
+		if at, coarse, ok := newMidnightClock().Time(line); ok && coarse {
 			got = "about " + at.String()
 		} else if ok {
 			got = at.String()
@@ -55,7 +55,7 @@ func TestClockReadsTimestamps(t *testing.T) {
 }
 
 func TestClockRejectsAmbiguousTimestamps(t *testing.T) {
-	long := midnightClock()
+	long := newMidnightClock()
 	long.To = time.Hour
 	if at, _, ok := long.Time("05:00:00.000 several zones fit"); ok {
 		t.Errorf("an ambiguous zone gave %v", at)
@@ -63,7 +63,7 @@ func TestClockRejectsAmbiguousTimestamps(t *testing.T) {
 	if at, _, ok := (&Clock{To: time.Hour}).Time("00:00:01.000 x"); ok {
 		t.Errorf("a run without a wall-clock start gave %v", at)
 	}
-	c := midnightClock()
+	c := newMidnightClock()
 	c.Time("23:59:51.000 in UTC")
 	if at, _, ok := c.Time("00:59:52.000 an hour off"); ok {
 		t.Errorf("a second zone in one file gave %v", at)
@@ -74,14 +74,14 @@ func FuzzClock(f *testing.F) {
 	f.Add(`{"ts":"2026-02-07T00:00:01.5Z"}`)
 	f.Add(`7:M 06 Feb 2026 23:59:49.000 * x`)
 	f.Fuzz(func(t *testing.T, line string) {
-		c := midnightClock()
+		c := newMidnightClock()
 		if at, _, ok := c.Time(line); ok && (at < c.From || at > c.To) {
 			t.Errorf("%q: %v is outside the run", line, at)
 		}
 	})
 }
 
-func TestScanNumbersLinesAndTruncatesLongOnes(t *testing.T) {
+func TestScanReportsLineNumbersAndTruncatesLongLines(t *testing.T) {
 	files := fstest.MapFS{"log": {Data: []byte("a\r\n\n" + strings.Repeat("x", 3*maxScannedBytes) + "\nlast")}}
 	var got [][2]int
 	err := Scan(files, "log", func(e Entry) { got = append(got, [2]int{e.Number, len(e.Text)}) })
@@ -90,7 +90,7 @@ func TestScanNumbersLinesAndTruncatesLongOnes(t *testing.T) {
 	}
 }
 
-func TestEntryIsMatchesQuotedFirstError(t *testing.T) {
+func TestLogEntryMatchesErrorLineQuotedInResult(t *testing.T) {
 	for _, tt := range []struct {
 		text, quote string
 		want        bool

@@ -18,8 +18,8 @@ var logFileNames = [2]string{"stderr.log", "stdout.log"}
 const (
 	maxReadBytes = 4 << 20 // bytes read from each file between two marks
 	maxLineBytes = 300     // length of each reported line
-	tailLines    = 20
-	tailBytes    = 16 << 10
+	maxTailLines = 20
+	maxTailBytes = 16 << 10
 )
 
 // A Mark is a position in a node's logs, given as the size of each log file at some moment.
@@ -56,7 +56,7 @@ func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
 	var best logLine
 	end := l.End()
 	for _, from := range slices.Backward(marks) {
-		if found := mostSevere(l.lines(from, end), rankRootCause); found.rank > best.rank {
+		if found := findMostSevere(l.readLines(from, end), rankRootCause); found.rank > best.rank {
 			best = found
 		}
 		end = from
@@ -71,7 +71,7 @@ func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
 func (l Log) Exited(node, state, reason string) run.FailedNode {
 	found := logLine{text: reason}
 	end := l.End()
-	lines := l.lines(Mark{max(end[0]-maxReadBytes, 0), max(end[1]-maxReadBytes, 0)}, end)
+	lines := l.readLines(Mark{max(end[0]-maxReadBytes, 0), max(end[1]-maxReadBytes, 0)}, end)
 	if i := slices.IndexFunc(lines, func(l logLine) bool { return reason != "" && l.displayText() == reason }); i >= 0 {
 		found = lines[i]
 	}
@@ -83,8 +83,8 @@ func (l Log) Exited(node, state, reason string) run.FailedNode {
 func (l Log) ExitReason(started Mark, exitedWithError bool) string {
 	const maxRecentLines = 100 // an error before this many final lines probably did not end the process
 	end := l.End()
-	lines := l.lines(Mark{max(end[0]-maxReadBytes, started[0]), max(end[1]-maxReadBytes, started[1])}, end)
-	if found := mostSevere(lines, rankFatal); found.rank == rankFatal {
+	lines := l.readLines(Mark{max(end[0]-maxReadBytes, started[0]), max(end[1]-maxReadBytes, started[1])}, end)
+	if found := findMostSevere(lines, rankFatal); found.rank == rankFatal {
 		return found.displayText()
 	}
 	if !exitedWithError {
@@ -93,10 +93,10 @@ func (l Log) ExitReason(started Mark, exitedWithError bool) string {
 	var recent []logLine
 	for _, name := range logFileNames {
 		fileLines := slices.DeleteFunc(slices.Clone(lines),
-			func(l logLine) bool { return l.file != name || isFrame(l.text) })
+			func(l logLine) bool { return l.file != name || isStackFrame(l.text) })
 		recent = append(recent, fileLines[max(len(fileLines)-maxRecentLines, 0):]...)
 	}
-	if found := mostSevere(recent, rankFatal); found.rank > rankHarmless && found.rank != rankPlainWarning {
+	if found := findMostSevere(recent, rankFatal); found.rank > rankHarmless && found.rank != rankPlainWarning {
 		return found.displayText()
 	}
 	stderr := slices.DeleteFunc(recent, func(l logLine) bool { return l.file != logFileNames[0] })
@@ -111,7 +111,7 @@ func (l Log) ExitReason(started Mark, exitedWithError bool) string {
 func (l Log) describe(node, state string, found logLine) run.FailedNode {
 	out := run.FailedNode{Node: node, State: state, FirstError: found.displayText()}
 	end := l.End()
-	tail := l.lines(Mark{max(end[0]-tailBytes, 0), max(end[1]-tailBytes, 0)}, end)
+	tail := l.readLines(Mark{max(end[0]-maxTailBytes, 0), max(end[1]-maxTailBytes, 0)}, end)
 	if len(tail) == 0 {
 		return out
 	}
@@ -121,14 +121,14 @@ func (l Log) describe(node, state string, found logLine) run.FailedNode {
 	}
 	out.Log = path.Join(l.Dir, file)
 	tail = slices.DeleteFunc(tail, func(l logLine) bool { return l.file != file })
-	for _, l := range tail[max(len(tail)-tailLines, 0):] {
+	for _, l := range tail[max(len(tail)-maxTailLines, 0):] {
 		out.LogTail = append(out.LogTail, truncateLine(l.text))
 	}
 	return out
 }
 
 // readLines returns the non-blank lines between two marks, file by file.
-func (l Log) lines(from, to Mark) (out []logLine) {
+func (l Log) readLines(from, to Mark) (out []logLine) {
 	for i, name := range logFileNames {
 		f, err := l.FS.Open(path.Join(l.Dir, name))
 		if err != nil {
@@ -148,7 +148,7 @@ func (l Log) lines(from, to Mark) (out []logLine) {
 			if head >= 0 && exceptionPattern().MatchString(text) {
 				out[head].exception = text
 			}
-			if !isFrame(text) {
+			if !isStackFrame(text) {
 				head = len(out)
 			}
 			out = append(out, logLine{file: name, text: text})
@@ -158,9 +158,9 @@ func (l Log) lines(from, to Mark) (out []logLine) {
 }
 
 // findMostSevere returns the first line that has the highest rank. Ranks above maxRank count as maxRank.
-func mostSevere(lines []logLine, maxRank rank) (best logLine) {
+func findMostSevere(lines []logLine, maxRank rank) (best logLine) {
 	for _, l := range lines {
-		l.rank = min(rankOf(l.withException()), maxRank)
+		l.rank = min(rankLine(l.textWithException()), maxRank)
 		if l.rank > best.rank {
 			best = l
 		}

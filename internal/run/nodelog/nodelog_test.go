@@ -14,7 +14,7 @@ func newTestLog(stderr, stdout string) Log {
 	}, "n1")
 }
 
-func TestExitReason(t *testing.T) {
+func TestExitReasonPicksLogLineThatExplainsProcessExit(t *testing.T) {
 	const tty = "stty: 'standard input': Inappropriate ioctl for device"
 	for _, tt := range []struct {
 		name, stderr, stdout string
@@ -58,7 +58,7 @@ func TestExitReason(t *testing.T) {
 	}
 }
 
-func TestFailedIgnoresRoutineLogMessages(t *testing.T) {
+func TestFailedNodeReportIgnoresRoutineLogMessages(t *testing.T) {
 	for _, tt := range []struct {
 		store, routineLines, cause, want string
 	}{
@@ -119,7 +119,7 @@ java.net.ConnectException: Connection refused
 	}
 }
 
-func TestFailedPicksMostSevereErrorAfterAFault(t *testing.T) {
+func TestFailedNodeReportQuotesMostSevereErrorLoggedAfterFault(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		parts []string // consecutive pieces of the log; a fault begins at each boundary

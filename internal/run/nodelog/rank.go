@@ -58,8 +58,8 @@ var (
 	errorWordPattern = lazyRegexp(`(?i)\b(errors?|cannot|can't|could not|unable|failed|failure|denied|invalid|unknown|fatal` +
 		`|not found|no such|not a tty|in use|read-only file|no space left|stalled)\b|\w(Exception|Error)\b`)
 	errorFieldPattern = lazyRegexp(`\b(error|err)"?[=:]`)
-	// routinePattern matches the messages that healthy nodes log while they start or a peer is down.
-	routinePattern = lazyRegexp(`(?i)connection (refused|reset|closed|timed out|broken|lost)|closed (network )?connection` +
+	// routineErrorPattern matches the messages that healthy nodes log while they start or a peer is down.
+	routineErrorPattern = lazyRegexp(`(?i)connection (refused|reset|closed|timed out|broken|lost)|closed (network )?connection` +
 		`|closed the connection|socket (is )?closed|broken pipe|i/o timeout|deadline exceeded|context canceled` +
 		`|\bEOF|EndOfStream|no route to host|unreachable|\bdial tcp|\broute\b|\b(Socket|Connect)\w*Exception` +
 		`|interrupted|(cannot|could not|failed to|unable to) (connect|contact|reach|heartbeat|open channel)` +
@@ -68,13 +68,13 @@ var (
 		`|invalid record length|overcommit|transparent huge|tcp backlog|took too long|server (closed|not running)` +
 		`|failed to (get previous log|read response|detect schema|register)|error sending data|in LearnerHandler` +
 		`|could not register|\brout(er|ing)\b|established contact`)
-	// settingsPattern matches the warnings that a node prints about its configuration at every start.
-	settingsPattern  = lazyRegexp(`(?i)not configured|using (the )?default|deprecated|not recommended`)
-	exceptionPattern = lazyRegexp(`^[\w.$]+(Exception|Error)(:|$)`)
+	// settingsWarningPattern matches the warnings that a node prints about its configuration at every start.
+	settingsWarningPattern = lazyRegexp(`(?i)not configured|using (the )?default|deprecated|not recommended`)
+	exceptionPattern       = lazyRegexp(`^[\w.$]+(Exception|Error)(:|$)`)
 )
 
-// rankOf ranks a line by its log level and its wording.
-func rankOf(text string) rank {
+// rankLine ranks a line by its log level and its wording.
+func rankLine(text string) rank {
 	text = text[:min(len(text), maxRankedBytes)]
 	var level string
 	if m := levelPattern().FindStringSubmatch(text); m != nil {
@@ -92,7 +92,7 @@ func rankOf(text string) rank {
 	case "error", "err", "e", "crit", "critical", "alert", "severe":
 		r = rankError
 	case "":
-		if !isFrame(text) && errorWordPattern().MatchString(text) {
+		if !isStackFrame(text) && errorWordPattern().MatchString(text) {
 			r = rankWarning
 		}
 	default: // a warning level; Redis has no level above warning
@@ -100,7 +100,7 @@ func rankOf(text string) rank {
 			r = rankError
 		} else if errorWordPattern().MatchString(text) {
 			r = rankWarning
-		} else if level != "#" && !settingsPattern().MatchString(text) { // Redis prints its startup messages at level "#"
+		} else if level != "#" && !settingsWarningPattern().MatchString(text) { // Redis prints its startup messages at level "#"
 			r = rankPlainWarning
 		}
 	}
@@ -109,7 +109,7 @@ func rankOf(text string) rank {
 		return rankFatal
 	case (r > rankHarmless || level != "") && rootCausePattern().MatchString(text):
 		return rankRootCause
-	case r > rankHarmless && routinePattern().MatchString(text):
+	case r > rankHarmless && routineErrorPattern().MatchString(text):
 		return rankRoutineError
 	}
 	return r
@@ -117,10 +117,12 @@ func rankOf(text string) rank {
 
 // isStackFrame reports whether a line is indented. Such a line continues the previous line, as the frames of a stack
 // trace do.
-func isFrame(text string) bool { return strings.HasPrefix(text, "\t") || strings.HasPrefix(text, "  ") }
+func isStackFrame(text string) bool {
+	return strings.HasPrefix(text, "\t") || strings.HasPrefix(text, "  ")
+}
 
-// withException returns the text of the line, followed by its exception if it has one.
-func (l logLine) withException() string {
+// textWithException returns the text of the line, followed by its exception if it has one.
+func (l logLine) textWithException() string {
 	if l.exception == "" {
 		return l.text
 	}
@@ -130,7 +132,7 @@ func (l logLine) withException() string {
 // displayText returns the line in the form in which a run's result quotes it. The text is truncated, and a JSON line is
 // reduced to its message and its error.
 func (l logLine) displayText() string {
-	text := strings.TrimSpace(l.withException())
+	text := strings.TrimSpace(l.textWithException())
 	var j struct{ Msg, Message, Error, Err string }
 	if json.Unmarshal([]byte(text), &j) == nil && cmp.Or(j.Msg, j.Message) != "" {
 		text = strings.TrimSuffix(cmp.Or(j.Msg, j.Message)+": "+cmp.Or(j.Error, j.Err), ": ")

@@ -65,7 +65,7 @@ func (e Entry) Severity() Severity {
 	return [...]Severity{
 		rankHarmless: Info, rankRoutineError: Warning, rankPlainWarning: Warning, rankWarning: Warning,
 		rankError: Error, rankRootCause: Fatal, rankFatal: Fatal,
-	}[rankOf(e.Text)]
+	}[rankLine(e.Text)]
 }
 
 // Is reports whether the entry is the log line that a run's result quotes as a failed node's first error.
