@@ -18,13 +18,13 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Site is an instruction in an executable or a library.
+// A Site identifies an instruction by the path of an executable or library, and an offset in that file.
 type Site struct {
 	Path   string
 	Offset uint64
 }
 
-// A Trap counts how often some sites are executed, and stops the process that makes the nth execution.
+// A Trap counts the executions of a set of instructions, and stops the process that makes the nth execution.
 type Trap struct {
 	counters, hits *ebpf.Map
 	reader         *ringbuf.Reader
@@ -58,9 +58,9 @@ func Probe() error {
 	return nil
 }
 
-// Stop sends SIGSTOP to the thread that makes the nth execution of any of the sites, before it continues, and then
-// calls stopped with the index of the site. Only processes in the PID namespace of the process init count, except init
-// itself.
+// Stop attaches a uprobe to each site and counts their executions together. The thread that makes the nth execution
+// gets SIGSTOP before it continues, and stopped is then called with the index of the site. init is the PID of a PID
+// namespace's init process. Only the other processes of that namespace are counted.
 func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err error) {
 	t := &Trap{}
 	defer func() {
