@@ -10,22 +10,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ProbeMark is the SO_MARK that distinguishes link probes from a node's own sockets. Setting a mark needs
-// CAP_NET_ADMIN, which no target has.
+// ProbeMark is the SO_MARK of the sockets with which brownout probes a link. It distinguishes them from a node's own
+// sockets: setting a mark needs CAP_NET_ADMIN, which no program under test has.
 const ProbeMark = 0x626f
 
-// OwnMark is the SO_MARK of connections from [Dial]. It distinguishes them from those of a load tool.
+// OwnMark is the SO_MARK of the connections that [Dial] opens. It distinguishes brownout's own connections from those
+// of an external load generator.
 const OwnMark = 0x626e
 
 // ProbeTTL is the IPv4 TTL of link probes. The switch recognizes probes by their TTL, since a socket mark does not
 // leave its namespace.
 const ProbeTTL = 211
 
-// CraftedTTL is the TTL of probes whose destination address does not exist. It is 1, so that no namespace forwards
-// them.
+// CraftedTTL is the TTL of hand-built probe packets, whose destination address does not exist. It is 1, so that no
+// namespace forwards them.
 const CraftedTTL = 1
 
-// MarkProbe gives a socket the [ProbeMark] and the [ProbeTTL]. It is a Control function of package net.
+// MarkProbe gives a socket the [ProbeMark] and the [ProbeTTL]. It can be used as the Control function of a [net.Dialer]
+// or [net.ListenConfig].
 func MarkProbe(_, _ string, c syscall.RawConn) error {
 	var setErr error
 	err := c.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TTL, ProbeTTL) })
@@ -40,7 +42,7 @@ func setMark(c syscall.RawConn, mark int) error {
 	return cmp.Or(err, setErr)
 }
 
-// ListenProbe is [Listen] with the [ProbeMark], which accepted connections inherit.
+// ListenProbe is like [Listen], but sets the [ProbeMark] on the socket. Accepted connections inherit the mark.
 func ListenProbe(ctx context.Context, ns *os.File, network, address string) (l net.Listener, err error) {
 	err = Do(ns, func() error {
 		lc := net.ListenConfig{Control: MarkProbe}
@@ -51,13 +53,13 @@ func ListenProbe(ctx context.Context, ns *os.File, network, address string) (l n
 	return l, err
 }
 
-// DialProbe is [Dial] with the [ProbeMark].
+// DialProbe is like [Dial], but sets the [ProbeMark] on the socket.
 func DialProbe(ctx context.Context, ns *os.File, network, address string) (net.Conn, error) {
 	return dialWith(ctx, ns, network, address, MarkProbe)
 }
 
-// DialProbeFrom is [DialProbe] for TCP over IPv4 from a local port, even one on which a server listens. The server is
-// not affected, and can bind the port again with SO_REUSEADDR. Port 0 means any port.
+// DialProbeFrom is like [DialProbe], but connects by TCP over IPv4 from the given local port, even if a server listens
+// on that port. The server is not affected, and can bind the port again with SO_REUSEADDR. Port 0 means any port.
 func DialProbeFrom(ctx context.Context, ns *os.File, port uint16, address string) (net.Conn, error) {
 	if port == 0 {
 		return DialProbe(ctx, ns, "tcp4", address)
@@ -71,7 +73,8 @@ func DialProbeFrom(ctx context.Context, ns *os.File, port uint16, address string
 				unix.Bind(fd, &unix.SockaddrInet4{Port: int(port)}),
 				unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_REPAIR, 0),
 				unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1),
-				unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}), // no TIME_WAIT
+				// close with a reset, to avoid TIME_WAIT
+				unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}),
 			)
 		})
 		return cmp.Or(err, bindErr, MarkProbe("", "", c))

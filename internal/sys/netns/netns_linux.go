@@ -36,8 +36,8 @@ func openNamespace(path string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// Do runs f on a thread inside ns and returns its error. Goroutines that f starts are outside ns. /proc/sys/net and
-// /proc/thread-self/net show ns.
+// Do runs f on a thread inside the network namespace ns and returns its error. Goroutines that f starts run outside ns.
+// While f runs, /proc/sys/net and /proc/thread-self/net refer to ns.
 func Do(ns *os.File, f func() error) error {
 	return onLockedThread(func() error {
 		err := setns(ns)

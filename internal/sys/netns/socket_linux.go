@@ -18,8 +18,8 @@ func Listen(ctx context.Context, ns *os.File, network, address string) (l net.Li
 	return l, err
 }
 
-// ListenPacket opens a packet socket inside ns, as [net.ListenConfig.ListenPacket]
-// does. control, unless nil, sets options before it is bound.
+// ListenPacket opens a packet socket inside ns, as [net.ListenConfig.ListenPacket] does. If control is not nil, it is
+// called to set options before the socket is bound.
 func ListenPacket(
 	ctx context.Context, ns *os.File, network, address string, control func(network, address string, c syscall.RawConn) error,
 ) (p net.PacketConn, err error) {
