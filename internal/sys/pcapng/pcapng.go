@@ -1,6 +1,5 @@
-// Package pcapng writes captured frames in the format of the same name
-// (draft-ietf-opsawg-pcapng), as Wireshark and tcpdump read it: little-endian,
-// Ethernet, time stamps in nanoseconds.
+// Package pcapng writes captured frames as pcapng files (draft-ietf-opsawg-pcapng), which Wireshark and tcpdump read.
+// The files are little-endian, and hold Ethernet frames with nanosecond timestamps.
 package pcapng
 
 import (
@@ -39,10 +38,10 @@ const (
 	Out Direction = 2
 )
 
-// A Packet is one frame at one interface.
+// A Packet is a frame that was captured on one interface.
 type Packet struct {
 	Interface int
-	At        time.Duration // Unix time
+	At        time.Duration // capture time, since the Unix epoch
 	Direction Direction
 	Data      []byte // captured bytes
 	Length    int    // original length in bytes
