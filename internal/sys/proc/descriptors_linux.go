@@ -6,13 +6,13 @@ import (
 	"syscall"
 )
 
-// cacheDivisor gives all [Reader]s together an eighth of the limit of open files.
+// cacheDivisor limits all [Reader]s together to an eighth of the process's open file limit.
 const cacheDivisor = 8
 
 // numCachedFiles counts the files that all [Reader]s keep open.
 var numCachedFiles atomic.Int64
 
-// FileLimit returns this process's limit of open files. Go has raised it to the hard limit.
+// FileLimit returns this process's open file limit (RLIMIT_NOFILE), which the Go runtime has raised to the hard limit.
 func FileLimit() int {
 	var limit syscall.Rlimit
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // cannot fail for a valid resource
@@ -22,11 +22,12 @@ func FileLimit() int {
 // CachedFiles returns how many files all [Reader]s together may keep open, given the limit of open files.
 func CachedFiles(limit int) int { return limit / cacheDivisor }
 
-// FileLimitFor returns a limit of open files that leaves room for the given number of files in addition to the
-// [CachedFiles].
+// FileLimitFor returns an open file limit that allows for the given number of files, in addition to the [CachedFiles]
+// that the [Reader]s keep open.
 func FileLimitFor(files int) int { return files + (files+cacheDivisor-2)/(cacheDivisor-1) }
 
-// admitToCache counts one more cached file, unless the budget is used up.
+// tryReserveCachedFile increments numCachedFiles and returns true, unless the [Reader]s already keep the maximum number
+// of files open.
 func admitToCache() bool {
 	if numCachedFiles.Add(1) > int64(CachedFiles(FileLimit())) {
 		numCachedFiles.Add(-1)

@@ -14,8 +14,8 @@ const rescanInterval = 2 * time.Second
 type Family struct {
 	mu            sync.Mutex
 	lastScan      time.Time
-	members       map[int]time.Duration // CPU time as last read, by pid
-	exitedCPUTime time.Duration         // total CPU time of the members that have exited
+	members       map[int]time.Duration // each descendant's CPU time at the last reading, by pid
+	exitedCPUTime time.Duration         // total CPU time of the descendants that have exited
 }
 
 // CPUTime returns the CPU time that the descendants of root have used so far. It misses a process that starts and exits

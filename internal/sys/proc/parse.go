@@ -18,16 +18,16 @@ const Tick = 10 * time.Millisecond
 type Stat struct {
 	PID     int
 	Comm    string // the program's name, which may contain any character
-	State   byte   // R, S, D, Z, T, ...
+	State   byte   // scheduler state: R (running), S (sleeping), D (uninterruptible), Z (zombie), T (stopped), ...
 	Exiting bool   // PF_EXITING in field 9: the task runs no more user code, but may not be a zombie yet
 	PPID    int
 	MinFlt  uint64
 	MajFlt  uint64
 	User    time.Duration // CPU time in user mode, field 14
 	System  time.Duration // CPU time in the kernel, field 15
-	Reaped  time.Duration // CPU time of the children that it has waited for, fields 16 and 17
+	Reaped  time.Duration // CPU time of the children that the process has waited for, fields 16 and 17
 	Threads int
-	Start   uint64 // start time in ticks since boot, field 22: detects pid reuse
+	Start   uint64 // start time in ticks since boot, field 22; distinguishes processes with the same pid
 	RSS     int64  // resident set size in pages
 	CPU     int    // CPU that the task last ran on, field 39; -1 if unknown
 }
@@ -122,8 +122,9 @@ func ParseIO(b []byte) (IO, error) {
 // A SchedStat holds the counters of /proc/PID/schedstat (Documentation/scheduler/sched-stats.rst). They cover one
 // thread; for a process, that is its main thread.
 type SchedStat struct {
-	Run    time.Duration // time spent running on a CPU
-	Wait   time.Duration // time spent runnable, but waiting for a CPU
+	Run  time.Duration // time spent running on a CPU
+	Wait time.Duration // time spent runnable, but waiting for a CPU
+	// Slices is the number of time slices that the thread has run.
 	Slices uint64
 }
 
@@ -161,7 +162,7 @@ type Status struct {
 	State               byte
 	TGID                int
 	PPID                int
-	UID, GID            [4]int // real, effective, saved, filesystem
+	UID, GID            [4]int // real, effective, saved and file system IDs
 	Groups              []int
 	NSPID               []int  // pid in each PID namespace, from the reader's to the innermost
 	SigPending          uint64 // signals pending for the thread; bit n-1 is signal n
@@ -266,7 +267,7 @@ func ParseMemInfo(b []byte) (MemInfo, error) {
 // A CPU is the time that one CPU, or all, spent in each mode since boot.
 type CPU struct {
 	User, Nice, System, Idle, IOWait, IRQ, SoftIRQ, Steal time.Duration
-	// time running virtual machines; also included in User and Nice
+	// Guest and GuestNice are the time spent running virtual machines. That time is also included in User and Nice.
 	Guest, GuestNice time.Duration
 }
 
@@ -278,8 +279,8 @@ func (c CPU) Busy() time.Duration {
 // Total returns the time spent in all modes, including idle and steal time.
 func (c CPU) Total() time.Duration { return c.Busy() + c.Idle + c.IOWait + c.Steal }
 
-// Stolen returns steal time as a share of the demanded CPU time, 0..1. Demand counts as at least a fifth of the total,
-// since the kernel counts in ticks.
+// Stolen returns the steal time as a fraction (0..1) of the demanded CPU time, which is busy time plus steal time. It
+// takes the demand to be at least a fifth of the total time, because the kernel counts only whole ticks.
 func (c CPU) Stolen() float64 {
 	return float64(c.Steal) / float64(max(c.Busy()+c.Steal, c.Total()/5, 1))
 }
@@ -354,16 +355,16 @@ func ParseHost(b []byte) (Host, error) {
 	return h, nil
 }
 
-// A Pressure is a pressure stall file (Documentation/accounting/psi.rst), of
-// the host or of a cgroup.
+// A Pressure holds the contents of a pressure stall information (PSI) file of the host or of a cgroup; see
+// Documentation/accounting/psi.rst.
 type Pressure struct {
-	Some Stall // at least one task was stalled
-	Full Stall // all tasks that were not idle were stalled
+	Some Stall // time in which at least one task was stalled
+	Full Stall // time in which all non-idle tasks were stalled
 }
 
 // A Stall is one line of a [Pressure].
 type Stall struct {
-	Avg10, Avg60, Avg300 float64 // percent of time
+	Avg10, Avg60, Avg300 float64 // percentage of time stalled, averaged over 10, 60 and 300 seconds
 	Total                time.Duration
 }
 

@@ -27,7 +27,8 @@ func parseWith[T any](r *Reader, parse func([]byte) (T, error), path string) (T,
 	return parse(b)
 }
 
-// ReadFile reads a small kernel file. [os.ReadFile] spends most of its time registering the file with the poller.
+// ReadFile reads a small kernel file. It is faster than [os.ReadFile], which spends most of its time registering the
+// file with the poller.
 func ReadFile(path string) ([]byte, error) {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -172,7 +173,7 @@ func Children(pid int) ([]int, error) {
 		b, err := os.ReadFile(pidPath(pid, "task/"+t.Name()+"/children"))
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
 			if _, err := os.Stat(pidPath(pid, "task/"+t.Name())); err == nil {
-				return childrenByParent(pid) // kernel without CONFIG_PROC_CHILDREN
+				return childrenByParent(pid) // the kernel was built without CONFIG_PROC_CHILDREN
 			}
 			continue // the thread ended
 		}
@@ -234,7 +235,7 @@ func Open(pid int) (*Pidfd, error) {
 // PID returns the pid that was opened.
 func (p *Pidfd) PID() int { return p.pid }
 
-// Signal sends the process a signal. [os.ErrNotExist] means that it ended.
+// Signal sends a signal to the process. The error matches [os.ErrNotExist] if the process has exited.
 func (p *Pidfd) Signal(sig syscall.Signal) error {
 	return p.control(func(fd int) error {
 		if err := unix.PidfdSendSignal(fd, sig, nil, 0); err != nil {

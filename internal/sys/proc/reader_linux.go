@@ -20,13 +20,16 @@ type Reader struct {
 
 type openFile struct {
 	fd           int
-	recentlyRead bool // the file was read since the last sweep
+	recentlyRead bool // true if the file was read since the last call of closeIdleFiles
 }
 
 const (
-	maxFilesPerReader = 512  // further files are reopened for each read
-	singleReadSize    = 2048 // bytes; the kernel may return a longer file in several reads
+	maxFilesPerReader = 512 // a Reader reopens any further files for each read
+	// singleReadSize is the size in bytes below which one read returns a whole file. The kernel may return a longer
+	// file in several reads.
+	singleReadSize = 2048
 
+	// sweepInterval is the minimum time between two calls of closeIdleFiles.
 	sweepInterval = 5 * time.Second
 )
 
@@ -80,7 +83,7 @@ func (r *Reader) evict(path string) {
 	numCachedFiles.Add(-1)
 }
 
-// sweep closes the files that were not read since the last sweep, such as those of threads that have exited.
+// closeIdleFiles closes the files that were not read since its last call, such as those of threads that have exited.
 func (r *Reader) sweep() {
 	r.lastSweep = time.Now()
 	for path, f := range r.openFiles {

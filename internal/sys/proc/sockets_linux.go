@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sockets returns the inodes of the sockets that processes hold. A process that has exited holds none.
+// Sockets returns the inode numbers of the sockets that the given processes have open. It ignores processes that have
+// exited.
 func Sockets(pids []int) (map[uint32]bool, error) {
 	inodes := map[uint32]bool{}
 	for _, pid := range pids {
