@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// A Conn is one established connection.
+// A Conn holds the kernel's state of one end of a TCP connection.
 type Conn struct {
 	Local, Remote netip.AddrPort
-	Cookie        uint64 // socket id, unique until reboot
+	Cookie        uint64 // the kernel's ID of the socket, which is unique until reboot
 	Inode         uint32 // the socket's inode number; 0 until the connection is accepted
 	RTT           time.Duration
 	RTTVar        time.Duration
@@ -21,16 +21,16 @@ type Conn struct {
 	Lost          uint32 // segments believed lost and not yet sent again
 	NotSent       uint32 // bytes written but not yet sent
 	Retrans       uint32 // total retransmitted segments
-	Segments      uint32 // data segments sent, retransmissions included
-	Packets       uint32 // segments sent and received, with ACKs and keepalives
-	Mark          uint32 // SO_MARK; 0 without CAP_NET_ADMIN
+	Segments      uint32 // number of data segments sent, including retransmissions
+	Packets       uint32 // number of segments sent and received, including ACKs and keepalives
+	Mark          uint32 // the socket's SO_MARK; 0 if this process lacks CAP_NET_ADMIN
 	Timeouts      uint8  // consecutive retransmission timeouts
 	Spurious      uint32 // retransmissions that the peer reported as duplicates
-	BytesSent     uint64 // acknowledged bytes
+	BytesSent     uint64 // bytes sent that the peer has acknowledged
 	BytesReceived uint64
-	RecvQueue     uint32 // bytes that the program has not read
-	SendQueue     uint32 // bytes not acknowledged
-	WindowFull    bool   // the peer's receive window allows no further segment
+	RecvQueue     uint32 // bytes received that the program has not read yet
+	SendQueue     uint32 // bytes written that the peer has not acknowledged yet
+	WindowFull    bool   // true if the peer's receive window has no room for another segment
 
 	SegmentsIn uint32 // data segments received
 	// Time since the last data was sent, the last data was received, and the last ACK was received. The resolution is
@@ -108,7 +108,7 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 			c.LastAck = 1000 * µs(56)
 			c.MinRTT = µs(148)
 			if n.Uint32(body[148:]) == ^uint32(0) {
-				c.MinRTT = 0 // not measured yet
+				c.MinRTT = 0 // the kernel has not measured an RTT yet
 			}
 			if len(body) >= 232 { // struct tcp_info includes snd_wnd (Linux 5.4)
 				c.Spurious = n.Uint32(body[216:])
@@ -121,7 +121,7 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 	return c, ok, nil
 }
 
-// parseTraffic sums the bytes of the interfaces in /proc/net/dev, without loopback.
+// parseTraffic returns the total bytes sent and received by the interfaces in /proc/net/dev, excluding loopback.
 func parseTraffic(b []byte) (sent, received uint64) {
 	for line := range bytes.Lines(b) {
 		name, rest, _ := bytes.Cut(line, []byte(":"))

@@ -15,7 +15,8 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Socket queries one network namespace, from any thread.
+// A Socket is a sock_diag netlink socket that queries the TCP connections of one network namespace. It can be used from
+// any thread.
 type Socket struct {
 	mu  sync.Mutex
 	fd  int

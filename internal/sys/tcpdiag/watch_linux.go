@@ -16,9 +16,10 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A Watch polls the connections of one network namespace. A listing walks the host's whole connection table, which
-// takes a millisecond, while a lookup is immediate. A Watch therefore lists only when the number of connections changes
-// or one ends, and periodically.
+// A Watch polls the TCP connections of one network namespace. Listing all connections walks the host's whole connection
+// table, which takes a millisecond, while looking up a known connection is immediate. A Watch therefore looks up the
+// connections that it knows, and lists all connections only periodically, when their number changes, or when one
+// closes.
 type Watch struct {
 	socket            *Socket
 	sockstat          *os.File // the namespace's /proc/net/sockstat
@@ -78,7 +79,7 @@ func NewWatch(ns *os.File) (w *Watch, err error) {
 	return w, nil
 }
 
-// Close releases the namespace.
+// Close closes the Watch's files and socket, which releases its references to the network namespace.
 func (w *Watch) Close() error {
 	var errs []error
 	for _, f := range []*os.File{w.sockstat, w.sockstat6, w.netDev} {
@@ -115,7 +116,7 @@ func (w *Watch) Conns() ([]Conn, error) {
 // Listening returns the addresses of listening sockets; see [Socket.Listening].
 func (w *Watch) Listening() ([]netip.AddrPort, error) { return w.socket.Listening() }
 
-// Traffic returns the bytes that have passed the namespace's interfaces, without loopback.
+// Traffic returns the total bytes that the namespace's interfaces have sent and received, excluding loopback.
 func (w *Watch) Traffic() (sent, received uint64, err error) {
 	w.socket.mu.Lock()
 	defer w.socket.mu.Unlock()
