@@ -14,18 +14,21 @@ import (
 	"sync"
 )
 
-// A Request makes the tracer follow some processes and their descendants, in addition to those that it follows already.
+// A Request makes the tracer process trace the processes in Roots and their descendants, in addition to those that it
+// already traces.
 type Request struct {
 	Roots []int
 	Skew  *Skew // the skew for all traced processes; nil keeps the current skew
-	Read  bool
+	// Read requests a [Reading] of each traced process's clock.
+	Read bool
 
-	// Restore lets processes without a skew use the kernel's functions again; see [CanRestore].
+	// Restore removes the redirection of the vDSO's clock functions if there is no skew; see [CanRestore].
 	Restore bool
 }
 
-// CanRestore reports whether the kernel's vDSO reads this host's clock without a system call. Otherwise the injected
-// stub has to stay in use, because the seccomp filter would stop each of the vDSO's system calls.
+// CanRestore reports whether the kernel's vDSO reads this host's clock without a system call. If it does not, the code
+// that the tracer injected has to stay in use after a skew ends, because the seccomp filter would stop each of the
+// vDSO's system calls.
 func CanRestore() bool {
 	raw, _ := os.ReadFile("/sys/devices/system/clocksource/clocksource0/current_clocksource")
 	return strings.Contains(string(raw), "tsc")
@@ -75,7 +78,8 @@ func (t *Tracer) Do(req Request) ([]Reading, error) {
 	return r.Readings, nil
 }
 
-// Main is the tracer process. It serves the requests on stdin until that is closed.
+// Main is the main function of the tracer process. It serves the requests on stdin until stdin is closed, and returns
+// the exit code.
 func Main() int {
 	runtime.LockOSThread()
 	const maxThreads = 1 << 16

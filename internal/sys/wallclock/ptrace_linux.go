@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Constants of x86-64. They are spelled out so that the package compiles on the architectures that [Probe] refuses.
+// Constants of x86-64. They are defined here instead of imported, so that the package also compiles on the
+// architectures that [Probe] rejects.
 const (
 	ptraceGetRegs = 12
 	ptraceSetRegs = 13
@@ -26,7 +27,7 @@ type registers struct {
 	rbp                uint64
 	_                  [2]uint64
 	r10, r9, r8        uint64
-	result             int64 // rax
+	result             int64 // rax: the result of a system call
 	_, rdx, rsi, rdi   uint64
 	syscallNr          int64 // orig_rax: the number of the system call, or -1
 	pc, segment, _, sp uint64

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An event is a stop or the exit of a traced thread.
+// A ptraceEvent reports that a traced thread has stopped or exited.
 type event struct {
 	tid    int
 	status unix.WaitStatus
@@ -53,7 +53,7 @@ func (t *tracer) handle(e event) {
 		request = unix.PTRACE_LISTEN
 	case kind == 0:
 		deliver = int(sig)
-		th.endRead(&r) // a signal handler must see the program's own state
+		th.endRead(&r) // restore the program's own registers, which a signal handler must see
 	}
 	if r.segment != codeSegment64 {
 		th.process.problem = "it is a 32-bit program"
@@ -70,8 +70,8 @@ func (t *tracer) handle(e event) {
 	_ = ptrace(request, e.tid, deliver)
 }
 
-// prologues holds the function prologues that rewindToEntry can undo. The value reports whether the prologue pushes
-// rbp.
+// undoablePrologues holds the function prologues that rewindToEntry can undo, as machine code. The value is true if the
+// prologue pushes rbp.
 var prologues = map[string]bool{
 	"\x55":             true,  // push rbp
 	"\x55\x48\x89\xe5": true,  // push rbp; mov rbp,rsp
@@ -93,13 +93,14 @@ func (t *tracer) rewindToEntry(th *thread, r *registers) {
 	}
 }
 
-// adopt records a thread that a traced thread has created, before its first instruction.
+// registerNewThread records a thread that a traced thread has created, before the new thread's first instruction.
 func (t *tracer) adopt(tid int) *thread {
 	th := t.addThread(readProcInt(tid, "status", "Tgid:"), tid)
 	if p := th.process; p.pid == tid {
 		parent := t.processes[readProcInt(tid, "status", "PPid:")]
-		p.hasFilter = parent != nil && parent.hasFilter // if this is wrongly false, a second filter is harmless
-		t.patchVDSO(th)                                 // the skew may have changed since the fork
+		// if hasFilter is wrongly false, the tracer installs a second filter, which is harmless
+		p.hasFilter = parent != nil && parent.hasFilter
+		t.patchVDSO(th) // the skew may have changed since the fork
 	}
 	return th
 }
@@ -178,7 +179,7 @@ func (t *tracer) onSeccompStop(th *thread, r *registers) {
 	}
 }
 
-// endRead returns a thread from the stub's read routine to its program.
+// endClockRead restores the program's registers, if the thread is running the injected routine that reads its clock.
 func (th *thread) endRead(r *registers) {
 	if th.savedRegs != nil {
 		*r = *th.savedRegs

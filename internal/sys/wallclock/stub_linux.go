@@ -1,8 +1,8 @@
 package wallclock
 
-// Offsets in the stub, the code that the tracer adds to each process's vDSO. The code follows three 64-bit words: base,
-// rate, and the address of the vDSO's clock_gettime. The skewed time is t + base + t*rate>>32 in nanoseconds, modulo
-// 2^64.
+// Offsets of the routines in the stub, which is the code that the tracer adds to each process's vDSO. Three 64-bit
+// words precede the code: base, rate, and the address of the vDSO's clock_gettime. For a host time t, the skewed time
+// is t + base + t*rate>>32 in nanoseconds, modulo 2^64.
 const (
 	stubGettime      = 0x29
 	stubGettimeofday = 0x85
@@ -11,7 +11,8 @@ const (
 	stubEnd          = 0xfa
 )
 
-// bypassMarker, passed as the unused sixth argument, marks the stub's own system calls, so that the filter allows them.
+// bypassMarker identifies the system calls of the injected code, which passes it as the unused sixth argument. The
+// seccomp filter allows those calls without stopping them.
 const bypassMarker = 0x626f636b
 
 // stubCode is the stub's x86-64 machine code. Each comment gives an instruction's hexadecimal offset in the stub and

@@ -21,9 +21,11 @@ const (
 	restartFromKernel    = -516 // ERESTART_RESTARTBLOCK
 )
 
-// seccompFilter stops, for the tracer, the system calls that may return or take a time of day.
+// seccompFilter is the BPF program that stops a thread for the tracer at each system call that may return or take a
+// time of day.
 var seccompFilter = func() []unix.SockFilter {
-	// allow and stop are placeholders; other jump targets count instructions to skip
+	// As jump targets, allow and stop are placeholders that are resolved below. Other targets are the number of
+	// instructions to skip.
 	const next, allow, stop = 0, 254, 255
 	load := func(offset uint32) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset}
@@ -138,7 +140,7 @@ func (s Skew) convertDeadline(tid int, r *registers) func(*registers) {
 	}
 	sec := value[words-2]
 	nsec := value[words-1]
-	// the deadline disarms a timer, means "never", or is invalid
+	// Leave the deadline unchanged if it disarms a timer, means "never", or is invalid.
 	if sec <= 0 || sec >= farFuture/1e9 || nsec < 0 || nsec >= 1e9 {
 		return nil
 	}

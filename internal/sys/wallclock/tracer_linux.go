@@ -16,8 +16,10 @@ import (
 const (
 	stopTimeout      = 4 * time.Second // long, because a throttled thread stops only when it gets a CPU
 	stopPollInterval = 200 * time.Microsecond
-	readTimeout      = 250 * time.Millisecond
-	readPrecision    = 100 * time.Microsecond
+	// readTimeout is how long readClocks waits for the processes to read their clocks. A reading whose uncertainty
+	// exceeds maxReadUncertainty is repeated.
+	readTimeout   = 250 * time.Millisecond
+	readPrecision = 100 * time.Microsecond
 
 	traceOptions = unix.PTRACE_O_TRACESYSGOOD | unix.PTRACE_O_TRACESECCOMP | unix.PTRACE_O_TRACEEXEC |
 		unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_TRACEFORK | unix.PTRACE_O_TRACEVFORK | unix.PTRACE_O_EXITKILL
@@ -40,16 +42,19 @@ type tracer struct {
 	reapMu sync.Mutex
 }
 
+// A tracedProcess is the tracer's state of one traced process.
 type process struct {
 	pid              int
 	vdsoAddr         uint64 // address of the process's vDSO; 0 until the stub is written to it
 	installingFilter bool   // one of the process's threads is installing the seccomp filter
 	hasFilter        bool
-	problem          string
-	readRequested    bool // the tracer is waiting for the process to read its clock
-	reading          Reading
+	// problem is the reason why the process's clock cannot be skewed, or "" if it can.
+	problem       string
+	readRequested bool // the tracer is waiting for the process to read its clock
+	reading       Reading
 }
 
+// A tracedThread is the tracer's state of one traced thread.
 type thread struct {
 	tid       int
 	process   *process
@@ -84,8 +89,8 @@ func (t *tracer) addThread(pid, tid int) *thread {
 	return t.threads[tid]
 }
 
-// update traces the roots and their descendants, and applies the current skew to the processes of the new threads and
-// of the threads in known. The threads are stopped meanwhile.
+// attachAndApplySkew attaches to the roots and their descendants. It applies the current skew to the processes of the
+// newly attached threads and of the threads in known. The threads are stopped meanwhile.
 func (t *tracer) update(roots []int, known []*thread) error {
 	stopped := known
 	interrupt(stopped)
@@ -218,6 +223,7 @@ func (t *tracer) readClocks() (all []Reading) {
 	return all
 }
 
+// handleEventsUntil handles the events of traced threads until done returns true or the time limit has passed.
 func (t *tracer) serveUntil(limit time.Duration, done func() bool) {
 	for timeout := time.After(limit); !done(); {
 		select {

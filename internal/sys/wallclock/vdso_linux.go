@@ -25,13 +25,14 @@ type vdso struct {
 	stubOffset uint64            // offset of the stub, in the unused end of the last page
 }
 
-// The filter's struct sock_fprog follows the stub, and its instructions follow that.
+// Offsets of the seccomp filter, relative to the injected stub. The filter's struct sock_fprog follows the stub's code,
+// and the filter's instructions follow that struct.
 const (
 	stubProgram = 0x100
 	stubFilter  = stubProgram + 16
 )
 
-// readOwnVDSO reads the image from this process.
+// readOwnVDSO reads the vDSO image from this process's memory.
 func readOwnVDSO() (*vdso, error) {
 	base := vdsoBase(os.Getpid())
 	if base == 0 {
@@ -129,8 +130,8 @@ func (v *vdso) buildImage(base uint64, s Skew, redirect bool) []byte {
 	return image
 }
 
-// write replaces the vDSO of a thread's process, none of whose threads may run. The kernel copies the pages first, as
-// for a debugger's breakpoint, so no other process sees the change.
+// write replaces the vDSO of a thread's process. All threads of the process must be stopped. The kernel copies the
+// pages first, as for a debugger's breakpoint, so no other process sees the change.
 func (v *vdso) write(tid int, base uint64, image []byte) error {
 	mem, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", tid), os.O_RDWR, 0)
 	if err != nil {

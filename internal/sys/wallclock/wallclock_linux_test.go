@@ -27,7 +27,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// busyMain answers each command with the time, while another thread reads the clock without a pause.
+// busyMain is the main function of a test program. It prints the time in reply to each command, while another thread
+// reads the clock continuously.
 func busyMain() {
 	go func() {
 		for began := time.Now().Unix(); ; {
@@ -93,7 +94,8 @@ func (s *tracedProgram) do(req Request) []Reading {
 	return all
 }
 
-// checkTime checks the program's answers and the tracer's reading.
+// checkTime checks that the times that the program prints for the commands, and the tracer's own reading, match the
+// skew.
 func (s *tracedProgram) checkTime(skew Skew, commands string) {
 	s.Helper()
 	now := func() int64 { return time.Now().Add(skew.At(time.Now().UnixNano())).Unix() }
