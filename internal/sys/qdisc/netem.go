@@ -19,7 +19,7 @@ type Netem struct {
 	Loss      float64 // probability that a packet is dropped; all probabilities are in 0..1
 	Duplicate float64
 	Reorder   float64 // probability that a packet skips the delay
-	Corrupt   float64 // probability that one bit flips
+	Corrupt   float64 // probability that one bit of a packet is flipped
 	GE        *GE     // if not nil, a model of bursty loss that replaces Loss
 
 	BytesPerSec uint64 // rate limit; 0 means no limit
@@ -27,14 +27,15 @@ type Netem struct {
 	Seed        uint64 // random seed, since Linux 6.7; older kernels ignore it
 }
 
-// GE holds the probabilities of the Gilbert-Elliott loss model: of moving to the bad and to the good state, and of
-// losing a packet in each state. NB: the kernel takes 1-LossBad ("h").
+// GE holds the probabilities of the Gilbert-Elliott model of bursty packet loss. ToBad and ToGood are the probabilities
+// of moving to the bad and to the good state. LossBad and LossGood are the probabilities of losing a packet in each
+// state. NB: the kernel expects 1-LossBad, which it calls "h".
 type GE struct{ ToBad, ToGood, LossBad, LossGood float64 }
 
 // MaxTable is the maximum number of points in a distribution table.
 const MaxTable = 16384
 
-// Attributes, include/uapi/linux/pkt_sched.h.
+// Netlink attributes and constants of netem, from include/uapi/linux/pkt_sched.h.
 const (
 	attrCorr      = 1
 	attrDist      = 2
@@ -87,7 +88,7 @@ func (n Netem) encodeOptions() ([]byte, error) {
 	if n.Reorder > 0 {
 		gap = 1 // any packet may skip the delay, with the probability in attrReorder
 	}
-	// struct tc_netem_qopt: latency and jitter are in LATENCY64 and JITTER64.
+	// Append a struct tc_netem_qopt. Its latency and jitter are 0, because the 64-bit attributes below carry them.
 	b = append(b, u32(0, n.Limit, encodeProbability(n.Loss), gap, encodeProbability(n.Duplicate), 0)...)
 	attr := func(kind uint16, body []byte) {
 		b = nativeEndian.AppendUint16(b, uint16(4+len(body)))
@@ -108,7 +109,8 @@ func (n Netem) encodeOptions() ([]byte, error) {
 		g := *n.GE
 		ge := u32(encodeProbability(g.ToBad), encodeProbability(g.ToGood), encodeProbability(1-g.LossBad),
 			encodeProbability(g.LossGood))
-		inner := append(u32(uint32(lossGE)<<16|uint32(4+len(ge))), ge...) // length, then kind; little endian
+		// prepend the attribute's header: its length and then its type, in little-endian order
+		inner := append(u32(uint32(lossGE)<<16|uint32(4+len(ge))), ge...)
 		if nativeEndian.Uint16([]byte{1, 0}) != 1 {
 			return nil, errors.New("netem: big-endian machines are not supported")
 		}
@@ -146,7 +148,7 @@ func (n Netem) encodeTable() (time.Duration, []byte, error) {
 	}
 	sigma := time.Duration(math.Round(float64(n.Jitter) * scale))
 	if sigma > math.MaxInt32 {
-		// The kernel computes with 32 bits of nanoseconds here.
+		// The kernel computes the jitter in nanoseconds with 32-bit integers.
 		return 0, nil, fmt.Errorf("netem: jitter %v exceeds the maximum of %v",
 			n.Jitter, time.Duration(math.MaxInt32/scale))
 	}
