@@ -22,13 +22,13 @@ func TestExitReasonPicksLogLineThatExplainsProcessExit(t *testing.T) {
 		want                 string
 	}{
 		{"a panic after an error", "error: retrying\npanic: no log\ngoroutine 1\n", "", true, "panic: no log"},
-		{"a terminal", tty + "\n", "starting\n", true, tty},
+		{"last stderr line when no line is an error", tty + "\n", "starting\n", true, tty},
 		{
-			"the first error", "", "starting\nbind: Address already in use\nFailed listening\n", true,
+			"first of several errors", "", "starting\nbind: Address already in use\nFailed listening\n", true,
 			"bind: Address already in use",
 		},
-		{"killed", "error: retrying\n", "", false, ""},
-		{"an error long ago", "error: retrying\n" + strings.Repeat("served\n", 200), "", true, ""},
+		{"killed process has no reason", "error: retrying\n", "", false, ""},
+		{"error followed by many lines is ignored", "error: retrying\n" + strings.Repeat("served\n", 200), "", true, ""},
 		{
 			"an error after a long log", strings.Repeat("served\n", 200) + "ERROR no snapshot\n", "", true,
 			"ERROR no snapshot",
@@ -38,10 +38,10 @@ func TestExitReasonPicksLogLineThatExplainsProcessExit(t *testing.T) {
 			"ERROR no snapshot",
 		},
 		{
-			"a session that PostgreSQL refused", "FATAL:  the database system is starting up\nPANIC:  no checkpoint\n",
+			"PostgreSQL session FATAL is not a crash", "FATAL:  the database system is starting up\nPANIC:  no checkpoint\n",
 			"", false, "PANIC:  no checkpoint",
 		},
-		{"a peer that is away is all it says", "error: connection refused\n", "", true, "error: connection refused"},
+		{"routine connection error is the only line", "error: connection refused\n", "", true, "error: connection refused"},
 		{
 			"Python", "Traceback (most recent call last):\n  File \"a.py\"\n    f()\nKeyError: 7\n", "", true,
 			"Traceback (most recent call last): KeyError: 7",
@@ -50,7 +50,7 @@ func TestExitReasonPicksLogLineThatExplainsProcessExit(t *testing.T) {
 			"Java", "", "ERROR Unable to load\njava.io.IOException: No snapshot\n\tat a.B\n", true,
 			"ERROR Unable to load: java.io.IOException: No snapshot",
 		},
-		{"not a word", "", "", true, ""},
+		{"empty log", "", "", true, ""},
 	} {
 		if got := newTestLog(tt.stderr, tt.stdout).ExitReason(Mark{}, tt.exitedWithError); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
@@ -125,13 +125,13 @@ func TestFailedNodeReportQuotesMostSevereErrorLoggedAfterFault(t *testing.T) {
 		parts []string // consecutive pieces of the log; a fault begins at each boundary
 		want  string
 	}{
-		{"before any fault", []string{"ERROR early\n", "INFO well\n"}, ""},
-		{"the first of two", []string{"ERROR early\n", "ERROR one\nERROR two\n"}, "ERROR one"},
+		{"error before the first fault is ignored", []string{"ERROR early\n", "INFO well\n"}, ""},
+		{"first of two errors after the fault", []string{"ERROR early\n", "ERROR one\nERROR two\n"}, "ERROR one"},
 		{"a warning about a setting is no error", []string{"", "WARN limit is not configured, using default 0\n"}, ""},
-		{"a warning, for want of an error", []string{"", "ERROR i/o timeout\nWARN will retry\n"}, "WARN will retry"},
-		{"of the latest fault", []string{"", "ERROR survived\n", "ERROR one\n"}, "ERROR one"},
+		{"warning outranks a routine error", []string{"", "ERROR i/o timeout\nWARN will retry\n"}, "WARN will retry"},
+		{"error after the latest fault is preferred", []string{"", "ERROR survived\n", "ERROR one\n"}, "ERROR one"},
 		{
-			"a graver one of an earlier fault",
+			"more severe error after an earlier fault is preferred",
 			[]string{"", "WARN log is corrupt\n", "ERROR one\n"},
 			"WARN log is corrupt",
 		},
