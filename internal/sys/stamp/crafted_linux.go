@@ -15,10 +15,10 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A Flow describes the packets between some [Crafted] sockets.
+// A Flow describes a stream of hand-built packets that [Crafted] sockets exchange.
 type Flow struct {
-	ID       uint16 // separates concurrent flows
-	Protocol uint8  // TCP or UDP
+	ID       uint16 // distinguishes the packets of concurrent flows
+	Protocol uint8  // IP protocol number of TCP or UDP
 	Ports    [2]uint16
 }
 
@@ -127,7 +127,7 @@ func (f Flow) buildPacket(source uint32, datagram []byte) []byte {
 	return p
 }
 
-// Receive is [Socket.Receive] for the packets whose checksums are correct.
+// Receive is like [Socket.Receive], but passes only packets with correct checksums to f.
 func (c *Crafted) Receive(f func(datagram []byte, at time.Duration)) {
 	c.socket.Receive(func(frame []byte, at time.Duration) {
 		switch p := frame[etherLen:]; {
@@ -138,7 +138,8 @@ func (c *Crafted) Receive(f func(datagram []byte, at time.Duration)) {
 				c.TooBig.Add(1)
 			}
 		case len(frame) < maxDatagramSize && transportChecksum(p) != 0:
-			// a longer frame was truncated on receipt, so its checksum cannot be verified
+			// The packet is corrupt. A frame of maxDatagramSize may have been truncated on receipt, so its checksum is
+			// not verified.
 			c.Corrupted.Add(1)
 		case p[9] == unix.IPPROTO_TCP:
 			f(p[ipLen+tcpLen:], at)

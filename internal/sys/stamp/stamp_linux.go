@@ -130,7 +130,7 @@ func (s *Socket) Send(to netip.AddrPort, datagrams [][]byte) (n int) {
 		sent, errno := s.batchSyscall(unix.SYS_SENDMMSG, &s.sendBatch, len(chunk))
 		switch {
 		case errno == unix.EINTR, errno == unix.ECONNREFUSED:
-			// ECONNREFUSED refers to an earlier datagram to a closed port
+			// ECONNREFUSED reports that an earlier datagram went to a closed port, so retry this batch.
 			continue
 		case errno != 0 || sent == 0:
 			return n
