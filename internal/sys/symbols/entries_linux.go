@@ -12,10 +12,11 @@ import (
 // Programs finds the executables and libraries that processes have mapped, and reads each file once. The zero value is
 // ready for use. It is not safe for concurrent use.
 type Programs struct {
-	byID map[string]*Program // by device and inode; nil for a file that cannot be read
+	byID map[string]*Program // programs by device and inode; the value is nil if the file cannot be read
 }
 
-// A Program is an executable or a library. It keeps the file open, so it outlasts the processes that ran it.
+// A Program is an executable or a library. It keeps the file open, so it remains usable after the processes that ran it
+// have exited.
 type Program struct {
 	*binary
 	file *os.File
@@ -24,7 +25,8 @@ type Program struct {
 	goErr       error // the error from reading goFunctions, if any
 }
 
-// An Entry is the file offset of an instruction that each call of a function executes exactly once.
+// An Entry is a place at which a uprobe can count a function's calls. Offset is the file offset of an instruction that
+// each call of the function executes exactly once.
 type Entry struct {
 	Name   string
 	Offset uint64
@@ -82,9 +84,9 @@ func (p *Program) nameOf(e tableEntry) string {
 	return name
 }
 
-// Entries returns the entries of the functions whose names end with suffix. The suffix must be the whole name, or
+// Entries returns an [Entry] for each function whose name ends with suffix. The suffix must be the whole name, or
 // follow a ".", "/" or ":". The parentheses and the star of a Go method's receiver are optional, and type arguments are
-// ignored. It returns an error if the entries would miss some calls.
+// ignored. Entries returns an error if probes at those entries would miss some calls.
 func (p *Program) Entries(suffix string) (out []Entry, err error) {
 	suffix = plainName(suffix)
 	word := suffix[strings.LastIndexAny(suffix, ".:")+1:]
@@ -124,7 +126,8 @@ func (p *Program) isGo(addr uint64) bool {
 	return slices.ContainsFunc(p.goFunctions, func(fn goFunction) bool { return fn.start == addr })
 }
 
-// plainName turns pkg.(*T[int]).M into pkg.T.M.
+// simplifyGoName removes the type arguments and the receiver's punctuation from a Go function name. For example, it
+// turns pkg.(*T[int]).M into pkg.T.M.
 func plainName(name string) string {
 	if from, to := strings.Index(name, "["), strings.LastIndex(name, "]"); from >= 0 && to > from+1 {
 		name = name[:from] + name[to+1:]

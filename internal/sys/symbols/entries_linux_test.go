@@ -33,7 +33,8 @@ func TestExternalUprobesAtEntriesCountEachCallOnce(t *testing.T) {
 	}
 }
 
-// countCalls runs a build of testdata/calls with a uprobe at each entry.
+// checkUprobeCallCounts runs a build of testdata/calls with a uprobe at the entry of each function, and checks the
+// number of calls that each uprobe counts.
 func countCalls(t *testing.T, file string, inlines bool) {
 	cmd := exec.CommandContext(t.Context(), file)
 	in, err1 := cmd.StdinPipe()
@@ -83,7 +84,7 @@ func countCalls(t *testing.T, file string, inlines bool) {
 	wg.Wait()
 }
 
-// FuzzGoTable checks that no table, however damaged, places a probe outside of its function.
+// FuzzGoTable checks that a function's probe address is inside that function, even if the pclntab is damaged.
 func FuzzGoTable(f *testing.F) {
 	for _, version := range []byte{0xfb, 0xfa, 0xf0, 0xf1} {
 		f.Add(append([]byte{version, 0xff, 0xff, 0xff, 0, 0, 1, 8, 2}, make([]byte, 120)...))

@@ -73,7 +73,7 @@ func parseFrames(section byteView, addr uint64) (all frameTable) {
 func parseCIE(entry byteView) byteView {
 	const relative32 = 0x1b
 	augmentation, rest, _ := bytes.Cut(entry.from(1), []byte{0})
-	// code alignment factor 1, data alignment factor -8
+	// The standard header has a code alignment factor of 1 and a data alignment factor of -8.
 	entry, standardHeader := bytes.CutPrefix(rest, []byte{1, 0x78, registerReturn})
 	extra := entry.readUvarint()
 	if !standardHeader || !bytes.HasSuffix(augmentation, []byte("R")) || entry.uint(extra-1, 1) != relative32 {
@@ -98,34 +98,34 @@ func (f frameTable) rule(addr uint64) (r frameRule, found bool) {
 			op -= operand
 		}
 		switch op {
-		case 0x00: // nop
-		case 0x40: // advance_loc
+		case 0x00: // DW_CFA_nop
+		case 0x40: // DW_CFA_advance_loc
 			at += operand
-		case 0x02, 0x03, 0x04: // advance_loc1, 2, 4
+		case 0x02, 0x03, 0x04: // DW_CFA_advance_loc1, DW_CFA_advance_loc2, DW_CFA_advance_loc4
 			at += code.readUint(1 << (op - 2))
-		case 0x80: // offset
+		case 0x80: // DW_CFA_offset
 			if words := code.readUvarint(); operand == registerBP {
 				r.savedBP = 8 * words
 			}
-		case 0xc0: // restore
+		case 0xc0: // DW_CFA_restore
 			if operand == registerBP {
 				r.savedBP = 0
 			}
-		case 0x0a: // remember_state
+		case 0x0a: // DW_CFA_remember_state
 			remembered = append(remembered, r)
-		case 0x0b: // restore_state
+		case 0x0b: // DW_CFA_restore_state
 			if n := len(remembered); n > 0 {
 				r = remembered[n-1]
 				remembered = remembered[:n-1]
 			}
-		case 0x0c: // def_cfa
+		case 0x0c: // DW_CFA_def_cfa
 			r.register = code.readUvarint()
 			r.offset = code.readUvarint()
-		case 0x0d: // def_cfa_register
+		case 0x0d: // DW_CFA_def_cfa_register
 			r.register = code.readUvarint()
-		case 0x0e: // def_cfa_offset
+		case 0x0e: // DW_CFA_def_cfa_offset
 			r.offset = code.readUvarint()
-		case 0x2e: // GNU_args_size
+		case 0x2e: // DW_CFA_GNU_args_size
 			code.readUvarint()
 		default:
 			return frameRule{}, true

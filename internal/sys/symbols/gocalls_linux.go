@@ -9,9 +9,11 @@ import (
 // A goFunction is a Go function with the information that is needed to count its calls.
 type goFunction struct {
 	function
-	probeAddr uint64   // address of an instruction that each call executes exactly once
-	wrapper   bool     // generated to adapt an ABI, a receiver or type arguments, or for a go or defer statement
-	inlined   []string // names of the functions inlined into this one; callers come before their callees
+	probeAddr uint64 // address of an instruction that each call executes exactly once
+	// isWrapper is true if the compiler generated the function to adapt an ABI, a receiver or type arguments, or for a
+	// go or defer statement.
+	wrapper bool
+	inlined []string // names of the functions inlined into this one; callers come before their callees
 }
 
 // readGoFunctions returns a program's Go functions in order of address, or nil if it has no Go code.
@@ -98,7 +100,7 @@ func (t *goTable) readInlined(all []goFunction, funcdata byteView) bool {
 				parentPC >= fn.end-fn.start {
 				return false
 			}
-			// skip a wrapper: its callee is listed too, or is called without inlining
+			// Skip an inlined wrapper function: its callee is either listed too, or is called without inlining.
 			if calls.uint(t.callIDOffset, 1) != wrapper {
 				fn.inlined = append(fn.inlined, t.name(name))
 			}

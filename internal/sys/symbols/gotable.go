@@ -21,11 +21,11 @@ type goTable struct {
 	module   byteView // the runtime's moduledata
 }
 
-// A goLayout is a version of the table's format.
+// A goLayout holds the sizes and offsets that differ between the Go versions of the pclntab format.
 type goLayout struct {
 	namesField uint64 // offset of the header field that locates the function names; 0 if the table has no such field
 	entryBytes uint64 // size of a function's entry: 4 if it is relative to runtime.text, 8 if it is an address
-	funcBytes  uint64 // size of runtime._func after its entry
+	funcBytes  uint64 // size in bytes of runtime._func without its entry field
 
 	// The size of runtime.inlinedCall, or 0 if inlined calls are not read for this version, and the offsets of its
 	// funcID and name fields.

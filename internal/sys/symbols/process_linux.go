@@ -16,7 +16,7 @@ const Unknown = "[unknown]"
 // goroutine may use it.
 type Finder struct {
 	kernel    symbolTable
-	binaries  map[string]*binary // by device and inode; nil for a file that cannot be read
+	binaries  map[string]*binary // ELF files by device and inode; the value is nil if the file cannot be read
 	demangled map[string]string  // cache of demangled names, by symbol name
 }
 
@@ -30,7 +30,7 @@ func NewFinder() *Finder {
 	return f
 }
 
-// Preload reads the symbols of the files that a process runs, so that naming its functions costs little later.
+// Preload reads the symbols of the files that a process has mapped, so that later lookups of its addresses are fast.
 func (f *Finder) Preload(pid int) {
 	p := f.Process(pid)
 	for i := range p.maps {
@@ -63,7 +63,8 @@ type Process struct {
 // rereadInterval is the minimum time between two reads of a process's memory maps, or of its JIT symbol map.
 const rereadInterval = time.Second
 
-// Process returns the process with a pid in this PID namespace.
+// Process returns a [Process] that resolves the addresses of the process with the given pid, in the caller's PID
+// namespace.
 func (f *Finder) Process(pid int) *Process {
 	p := &Process{finder: f, dir: "/proc/" + strconv.Itoa(pid)}
 	p.exe, _ = os.Readlink(p.dir + "/exe")
@@ -165,7 +166,7 @@ func (p *Process) jitFunction(addr uint64) string {
 	name := p.jitSymbols.find(addr)
 	if name == "" && time.Since(p.jitReadAt) > rereadInterval {
 		p.jitReadAt = time.Now()
-		// The target controls this path, so do not block on a FIFO or follow a symlink.
+		// The inspected process controls this path, so do not block on a FIFO or follow a symlink.
 		if file, err := os.OpenFile(p.dir+"/root/tmp/perf-"+p.innerPID()+".map",
 			os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0); err == nil {
 			defer file.Close()

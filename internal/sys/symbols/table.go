@@ -65,11 +65,11 @@ func (t symbolTable) find(addr uint64) string {
 	return t.names[t.entries[i].nameStart:t.entries[i].nameEnd]
 }
 
-// A binary holds the functions of an ELF file, by their link-time addresses.
+// An elfImage holds the functions of an ELF executable or library, by their link-time addresses.
 type binary struct {
 	functions    symbolTable
 	execSegments []elf.ProgHeader // executable segments
-	frames       *frameTable      // nil until a stack is unwound
+	frames       *frameTable      // the parsed .eh_frame section; nil until a stack is unwound
 }
 
 // linkAddress converts a file offset to a link-time address, and reports whether the offset is in an executable
@@ -186,11 +186,11 @@ func normalizeJavaName(name string) string {
 	return normalizeName(name)
 }
 
-// A mapping is a part of a program's memory that holds code.
+// A mapping is an executable region of a process's memory, as listed in /proc/PID/maps.
 type mapping struct {
 	start, end, offset uint64
 	file               string // the name in /proc/PID/maps; "" for anonymous memory
-	id                 string // device and inode
+	id                 string // device and inode number of the mapped file
 }
 
 // parseMaps reads the executable lines of /proc/PID/maps.
