@@ -22,7 +22,8 @@ const (
 	// relaxedSlack is sysmon's timer slack during [Relax]. A goroutine in a system call may keep other goroutines from
 	// running for that much longer.
 	relaxedSlack = 5 * time.Millisecond
-	// Dozing is sysmon's timer slack while every caller of [Relax] has also called [Doze].
+	// Dozing is sysmon's timer slack while every caller of [Relax] has also called [Doze]. It lets sysmon sleep much
+	// longer than relaxedSlack does.
 	Dozing = 100 * time.Millisecond
 	// extraProcs is added to GOMAXPROCS to make up for the Ps that system calls hold for longer. With two extra Ps on
 	// two CPUs, a garbage collection took three times as long.
@@ -30,12 +31,14 @@ const (
 	// numIdleThreads is how many idle threads are started in advance. sysmon starts a thread for a waiting goroutine
 	// only if none is idle, and such a thread would inherit sysmon's timer slack.
 	numIdleThreads = 16
-	// slackResetInterval is how often the threads that sysmon did start get the default timer slack back.
+	// slackResetInterval is how often the default timer slack is restored on threads that have inherited sysmon's
+	// slack.
 	slackResetInterval = 500 * time.Millisecond
 )
 
 var (
-	mu           sync.Mutex
+	mu sync.Mutex
+	// Numbers of calls of Relax and of Doze that are still in effect.
 	numRelaxers  int
 	numDozers    int
 	sysmonTID    int    // sysmon's thread ID while it is relaxed, otherwise 0
@@ -52,8 +55,9 @@ func Relax() (restore func()) {
 	return sync.OnceFunc(func() { addRelaxers(-1) })
 }
 
-// Doze lets sysmon sleep for [Dozing], until wake is called. It takes effect only while every caller of [Relax] has
-// called Doze. A goroutine in a system call then keeps its P for that long, so the caller must have Ps to spare.
+// Doze raises sysmon's timer slack further, to [Dozing], until wake is called. It takes effect only while every caller
+// of [Relax] has called Doze. A goroutine in a system call then keeps its P (a scheduler slot; see GOMAXPROCS) for that
+// long, so the caller must have spare Ps.
 func Doze() (wake func()) {
 	doze := func(delta int) {
 		mu.Lock()
@@ -73,7 +77,8 @@ func updateSlack() {
 		setSlack(sysmonTID, Dozing)
 	default:
 		setSlack(sysmonTID, relaxedSlack)
-		_ = unix.Tgkill(os.Getpid(), sysmonTID, unix.SIGURG) // ends a longer sleep; the runtime ignores the signal
+		// interrupts a long sleep that is in progress; the runtime ignores the signal
+		_ = unix.Tgkill(os.Getpid(), sysmonTID, unix.SIGURG)
 	}
 }
 
