@@ -42,7 +42,8 @@ func Container(ctx context.Context, dir string, argv ...string) (*exec.Cmd, erro
 	return cmd, nil
 }
 
-// Main returns at once, unless [Container] started this process: then it executes the requested command.
+// Main sets up the container and executes the requested command, if [Container] started this process. Otherwise it
+// returns immediately.
 func Main() {
 	if os.Args[0] != containerArgv0 {
 		return
