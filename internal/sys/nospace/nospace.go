@@ -1,4 +1,5 @@
-// Package nospace recognizes the error of a full disk, also after a helper process has sent it as text.
+// Package nospace recognizes errors that are caused by a full disk. It matches the error text, so it also works for
+// errors that a helper process has sent as a string.
 package nospace
 
 import (
@@ -6,11 +7,11 @@ import (
 	"syscall"
 )
 
-// Is reports whether an error is a full disk or an exhausted quota.
+// Is reports whether err was caused by a full disk (ENOSPC) or an exhausted disk quota (EDQUOT).
 func Is(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), syscall.ENOSPC.Error()) ||
 		strings.Contains(err.Error(), syscall.EDQUOT.Error()))
 }
 
-// At reports whether an error is a full disk at a path that begins with prefix.
+// At reports whether err was caused by a full disk or an exhausted quota, and mentions a path that begins with prefix.
 func At(err error, prefix string) bool { return Is(err) && strings.Contains(err.Error(), prefix) }
