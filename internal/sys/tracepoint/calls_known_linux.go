@@ -14,7 +14,9 @@ var syscallsByClass = map[syscallClass][]int{
 	fileCall: {
 		unix.SYS_OPENAT, unix.SYS_OPENAT2, unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_UNLINKAT, unix.SYS_MKDIRAT,
 		unix.SYS_LINKAT, unix.SYS_TRUNCATE, unix.SYS_FTRUNCATE, unix.SYS_FALLOCATE, unix.SYS_COPY_FILE_RANGE,
-		unix.SYS_SYNC_FILE_RANGE, // usually only starts writeback, which would lower the mean fsync latency
+		// SYS_SYNC_FILE_RANGE is not a syncCall: it usually only starts writeback, so it would lower the mean fsync
+		// latency.
+		unix.SYS_SYNC_FILE_RANGE,
 	},
 	futexCall: {unix.SYS_FUTEX},
 	lockCall:  {unix.SYS_FLOCK, unix.SYS_SEMOP, unix.SYS_SEMTIMEDOP},

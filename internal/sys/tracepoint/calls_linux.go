@@ -1,6 +1,6 @@
 package tracepoint
 
-// A syscallClass is a kind of system call, as in c/task.h.
+// A syscallClass is a category of system calls. The values must match the CALL_ constants in c/task.h.
 type syscallClass uint8
 
 const (
@@ -11,9 +11,9 @@ const (
 	futexCall
 	lockCall
 
-	// [Threads] ignores the classes from here on.
+	// The classes from here on are used only by [Events]; [Threads] ignores them.
 	metadataCall
-	fcntlCall // sleeps only for a record lock
+	fcntlCall // fcntl sleeps only when it waits for a record lock
 	epollCall
 	pollCall
 	sleepCall

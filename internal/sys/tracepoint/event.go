@@ -5,55 +5,60 @@ import (
 	"net/netip"
 )
 
-// An Event is a change of a thread or a socket. Its layout and constants are those of c/events.c.
+// An Event reports a state change of a thread or a socket. Its layout and constants must match c/events.c.
 type Event struct {
-	Time   int64  // CLOCK_MONOTONIC; events of different CPUs can be slightly out of order
+	Time   int64  // nanoseconds on CLOCK_MONOTONIC; events of different CPUs can be slightly out of order
 	Socket uint64 // the socket's ID, which is never reused
-	Arg    int64  // depends on Kind
+	Arg    int64  // a time, a futex address or a process ID; see the Kind constants
 
-	TID, PID uint32 // thread and process ID, in the reader's PID namespace
-	Other    uint32 // depends on Kind
-	NetNS    uint32
+	TID, PID uint32 // thread and process ID, in this process's PID namespace
+	Other    uint32 // another thread's ID or a byte count; see the Kind constants
+	// NetNS is the inode number of the socket's network namespace.
+	NetNS uint32
 
+	// Group is the number that was passed to [Events.Add] for the thread's process.
 	Group                 uint16
 	Flags                 Flags
 	LocalPort, RemotePort uint16
 
-	Kind     Kind
+	Kind Kind
+	// In is what the thread waits for, in Slept and Woken events.
 	In       Wait
 	Protocol Protocol
 	_        [5]byte
-	Data     [64]byte // see [Event.Name] and [Event.Ends]
+	Data     [64]byte // a name or the socket's addresses; see [Event.Name] and [Event.Ends]
 }
 
 // A Kind is the type of an event.
 type Kind uint8
 
-// Kinds of events. Among socket events, only reads, writes and Connecting have a thread and addresses.
+// Kinds of events. Socket events have a thread and addresses only if they report a read, a write or the start of a
+// connect.
 const (
 	Scheduled Kind = iota + 1 // the thread got a CPU
-	Preempted                 // the thread was preempted; Data holds its name, as for Slept and Exited
-	Slept                     // the thread went to sleep in the wait In; for a futex, Arg is its address
-	// The thread was woken from the wait In. The waker is the thread Other of the same group, or the process Arg
-	// outside of the group, whose name is in Data.
+	Preempted                 // the thread was preempted; Data holds its name, as it does for Slept and Exited
+	// the thread went to sleep, waiting for Event.In; for a futex, Event.Arg is the futex's address
+	Slept
+	// Woken reports that the thread was woken from the wait in Event.In. If the waker is in the same group, Event.Other
+	// is its thread ID. Otherwise Event.Arg may hold the waker's process ID, and Event.Data its name.
 	Woken
-	Forked // the thread was created by the thread Other
+	Forked // the thread was created; Event.Other is the ID of the thread that created it
 	Exited
-	ThreadCut // the thread's next events are not reported
+	ThreadCut // the thread's further events are not reported, because tracing is paused
 	Paused    // tracing paused because the event budget is used up
 
 	Arrived         // data arrived on a socket that had no unread data
-	Received        // a thread read Other bytes, which arrived at time Arg; Arg is 0 if that is unknown
+	Received        // a thread read from the socket; Event.Other is the byte count, and Event.Arg the arrival time or 0
 	ReceivedNothing // a read found no data on an accepted socket whose last request is unanswered
 	Wrote
-	Drained // the socket's send queue became empty at time Arg
+	Drained // the socket's send queue became empty; Event.Arg is the time
 	Connecting
 	Connected
 	Closed
-	SocketCut // the socket's next events are not reported
+	SocketCut // the socket's further events are not reported, because tracing is paused
 
 	Resumed // tracing resumed after a pause
-	Dropped // events are missing, until now or until the next Resumed
+	Dropped // events were lost up to this time, or are lost until the next Resumed event
 )
 
 // A Wait identifies what a sleeping thread waits for. It is 0 if that is unknown.
@@ -76,17 +81,19 @@ const (
 	InStop
 )
 
-// Flags are details of an event.
+// Flags is a bit set that adds details to an [Event].
 type Flags uint16
 
 // Flags of events.
 const (
-	OverQuota Flags = 1 << iota // for Preempted and Woken: the cgroup is throttled
-	ByTimer                     // for Woken: a timer woke the thread
-	Accepted                    // the socket is the server's end
-	Early                       // for Received: the data arrived while the connection was in the accept queue
-	Pending                     // for Wrote: the TCP socket has unread data
-	Nagle                       // for Wrote: this flag and the next three give the reason why data remains unsent
+	OverQuota Flags = 1 << iota // in Preempted and Woken events: the thread's cgroup is throttled
+	ByTimer                     // in Woken events: a timer woke the thread
+	Accepted                    // the socket is the server's end of a connection
+	Early                       // in Received events: the data arrived while the connection was in the accept queue
+	Pending                     // in Wrote events: the TCP socket has unread data
+	Nagle                       // in Wrote events: Nagle's algorithm holds back the written data
+	// Cork, Window and Congestion are the other reasons why the data of a Wrote event remains unsent: the socket is
+	// corked, the peer's receive window is full, or congestion control holds the data back.
 	Cork
 	Window
 	Congestion
@@ -95,20 +102,20 @@ const (
 // A Protocol is the type of a socket.
 type Protocol uint8
 
-// Protocols.
+// Protocols of the sockets that are traced.
 const (
 	OverTCP Protocol = iota + 1
 	OverUDP
 	OverUnix
 )
 
-// Name returns a thread's name, or the start of a Unix socket's path. It points into e.
+// Name returns a thread's name, or the start of a Unix socket's path. The result shares memory with e.
 func (e *Event) Name() []byte {
 	name, _, _ := bytes.Cut(bytes.TrimPrefix(e.Data[:], []byte{0}), []byte{0}) // an abstract path starts with 0
 	return name
 }
 
-// Ends returns the addresses of a TCP or UDP socket.
+// Ends returns the local and remote address of a TCP or UDP socket.
 func (e *Event) Ends() (local, remote netip.AddrPort) {
 	local = netip.AddrPortFrom(netip.AddrFrom16([16]byte(e.Data[:])).Unmap(), e.LocalPort)
 	remote = netip.AddrPortFrom(netip.AddrFrom16([16]byte(e.Data[16:])).Unmap(), e.RemotePort)

@@ -11,26 +11,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The budget of events bounds the cost of tracing, whatever the load and the number of CPUs.
+// The BPF programs may emit only a limited number of events, the budget. It grows at a fixed rate, and tracing pauses
+// when it is used up. That bounds the cost of tracing, whatever the load and the number of CPUs.
 const (
 	eventsPerSecond = 10_000
 	maxEventBudget  = 16_000 // the largest budget; the ring buffer holds this many events and those that follow a pause
 	minResumeBudget = 2_400  // a pause lasts until the budget has grown to this many events
 )
 
-// Events reports the scheduler and socket events of groups of processes. Only one goroutine may use it.
+// Events is a tracer that reports the scheduler and socket events of groups of processes. Only one goroutine may use
+// it.
 type Events struct {
 	*attachedObject
 	// Mappings of the ring buffer's consumer and producer positions. The data follows the producer's page, and is
 	// mapped twice in a row.
 	consumer, producer []byte
 
-	tracing        bool
-	limit, dropped uint64 // copies of the variables of the same names in c/events.c
-	lastRefill     int64  // when limit was last raised, on CLOCK_MONOTONIC in ns
+	tracing bool
+	// copies of the BPF variables "limit" (event count at which tracing pauses) and "dropped" (lost events)
+	limit, dropped uint64
+	lastRefill     int64 // when limit was last raised, on CLOCK_MONOTONIC in ns
 }
 
-// OpenEvents attaches the programs, paused until the first [Events.Renew]. The error matches [errors.ErrUnsupported].
+// OpenEvents loads and attaches the BPF programs that report events. Tracing is paused until the first call of
+// [Events.Renew]. Any error matches [errors.ErrUnsupported].
 func OpenEvents() (*Events, error) {
 	e, err := openEvents()
 	if err != nil {
@@ -66,11 +70,12 @@ func openEvents() (*Events, error) {
 // Close detaches the programs.
 func (e *Events) Close() error { return e.close() }
 
-// Add is like [Threads.Add].
+// Add starts tracing a process, its threads and its future children as members of the given group. Like [Threads.Add],
+// it ignores a process that has exited or is already in a group.
 func (e *Events) Add(group, pid int) error { return addProcess(e.Maps["bo_tasks"], group, pid) }
 
-// Renew calls [Events.Drain], then refills the event budget and ends a pause if the budget is large enough. Call it
-// several times a second.
+// Renew passes new events to f, as [Events.Drain] does. It then refills the budget of events that the BPF programs may
+// emit, and resumes paused tracing if the budget is large enough. Call it several times a second.
 func (e *Events) Renew(f func(*Event)) error {
 	e.Drain(f)
 	var spent, dropped uint64
@@ -102,8 +107,8 @@ func (e *Events) Renew(f func(*Event)) error {
 	return e.Variables["tracing"].Set(uint64(1))
 }
 
-// Rest detaches the frequently run programs until the current pause ends. Even when they report nothing, they slow down
-// a busy server by a few percent.
+// Rest detaches the frequently run BPF programs while tracing is paused; [Events.Renew] attaches them again. Even when
+// the programs report nothing, they slow down a busy server by a few percent.
 func (e *Events) Rest(f func(*Event)) error {
 	if e.tracing || e.Resting() {
 		return nil
@@ -115,8 +120,8 @@ func (e *Events) Rest(f func(*Event)) error {
 // Resting reports whether [Events.Rest] has detached some programs.
 func (e *Events) Resting() bool { return len(e.links) < len(e.Programs) }
 
-// Drain calls f with each new event, which is valid only during the call. It reads the ring buffer in place: the
-// library's reader copies each record, and takes a lock for it.
+// Drain calls f with each new event, which is valid only during the call. It reads the ring buffer in place, because
+// the reader of cilium/ebpf would take a lock and make a copy for each record.
 func (e *Events) Drain(f func(*Event)) {
 	data := e.producer[os.Getpagesize():]
 	consumed := (*atomic.Uint64)(unsafe.Pointer(&e.consumer[0]))

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// brownout falls back if the verifier rejects a program, and other tests then skip. This test fails instead.
+// If the BPF verifier rejects a program, brownout works without it and other tests skip. This test fails instead, so
+// that the rejection is noticed.
 func TestTheVerifierAcceptsEveryProgram(t *testing.T) {
 	needs.Host(t, needs.Root, needs.File("/sys/kernel/btf/vmlinux"))
 	kernel, err := btf.LoadKernelSpec()

@@ -28,7 +28,7 @@ var (
 // An attachedObject is a loaded BPF object: its maps, and its programs with their links to tracepoints.
 type attachedObject struct {
 	*ebpf.Collection
-	links    map[string]link.Link // by program name; a detached program has no entry
+	links    map[string]link.Link // links by program name; a detached program has no entry
 	mappings [][]byte
 }
 
@@ -90,7 +90,8 @@ func adaptToHost(spec *ebpf.CollectionSpec) error {
 		var t *btf.Typedef
 		switch {
 		case kernel.TypeByName("btf_trace_"+p.AttachTo, &t) == nil:
-		case strings.HasPrefix(p.AttachTo, "mm_vmscan_"): // these depend on the kernel's configuration
+		case strings.HasPrefix(p.AttachTo, "mm_vmscan_"):
+			// memory reclaim tracepoints are optional, depending on the kernel's configuration
 			delete(spec.Programs, name)
 		default:
 			return fmt.Errorf("the kernel has no tracepoint %s", p.AttachTo)
@@ -106,7 +107,7 @@ func adaptToHost(spec *ebpf.CollectionSpec) error {
 	return table.Set(syscallClassTable())
 }
 
-// mmap maps a part of m until a is closed.
+// mmap maps a part of the BPF map m into memory. The mapping lasts until the attachedObject is closed.
 func (a *attachedObject) mmap(m *ebpf.Map, offset, size, protection int) ([]byte, error) {
 	memory, err := unix.Mmap(m.FD(), int64(offset), size, protection, unix.MAP_SHARED)
 	if err == nil {
@@ -152,8 +153,8 @@ func monotonicNanos() int64 {
 // asUnsupported converts an error from loading an object to an [unsupported.Error] with a remedy. minLinux is the
 // kernel version that the feature needs.
 func asUnsupported(feature, minLinux string, err error) error {
-	// The library reports a feature as missing if it lacks the permission to probe for it, so test the permission
-	// separately.
+	// cilium/ebpf reports a feature as missing if it lacks the permission to probe for that feature, so test the
+	// permission separately.
 	probe, denied := ebpf.NewMap(&ebpf.MapSpec{Type: ebpf.Array, KeySize: 4, ValueSize: 4, MaxEntries: 1})
 	if denied == nil {
 		probe.Close()

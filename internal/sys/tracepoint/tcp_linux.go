@@ -8,25 +8,30 @@ import (
 	"github.com/cilium/ebpf"
 )
 
-// An End holds the measurements of one end of a TCP connection since it was last read. A duration of 0 means unknown.
+// An End holds the measurements of one end of a TCP connection since the last call of [TCP.Take]. A duration of 0 means
+// unknown.
 //
 // An RTT sample includes the time for which the other end delayed its ACK, so it is only an upper bound of the path's
-// RTT. Overlap is a lower bound, and so is a sample minus the other end's Hold.
+// RTT. There are two lower bounds: Overlap, and the RTT sample minus the other end's Hold.
 type End struct {
-	RTT     time.Duration // lowest RTT sample
-	Hold    time.Duration // shortest time from receiving data to the last packet sent before the next arrival
-	Overlap time.Duration // highest age of sent data that an arriving packet did not acknowledge
+	RTT time.Duration // lowest RTT sample
+	// Hold is the shortest time for which this end may have delayed an ACK. It is measured from the arrival of data to
+	// the last packet sent before the next arrival.
+	Hold time.Duration
+	// Overlap is the longest time from sending data to the arrival of a packet that did not acknowledge that data yet.
+	Overlap time.Duration
 
-	// Totals over the socket's lifetime, which reading does not reset.
+	// The following fields are totals over the socket's lifetime, which [TCP.Take] does not reset.
 	Segments uint64 // data segments sent
 	Retrans  uint64
 	Spurious uint64 // retransmissions that the other end reported as duplicates
 }
 
-// TCP measures both ends of the host's TCP connections, in all network namespaces.
+// TCP is a tracer that measures the round-trip times and retransmissions of the host's TCP connections, in all network
+// namespaces.
 type TCP struct{ *attachedObject }
 
-// OpenTCP starts measuring. The error matches [errors.ErrUnsupported].
+// OpenTCP attaches the BPF program that measures TCP connections. Any error matches [errors.ErrUnsupported].
 func OpenTCP() (*TCP, error) {
 	a, err := loadAndAttach(loadEnds, func(*ebpf.CollectionSpec) error { return nil })
 	if err != nil {
@@ -38,8 +43,8 @@ func OpenTCP() (*TCP, error) {
 // Close detaches the program.
 func (t *TCP) Close() error { return t.close() }
 
-// Rest detaches the program until [TCP.Resume] is called. After that, the totals of each end are updated at its next
-// packet.
+// Rest detaches the BPF program until [TCP.Resume] is called. After Resume, the totals of each socket are updated when
+// its next packet arrives.
 func (t *TCP) Rest() error { return t.detachPrograms("bo_tcp_probe") }
 
 // Resume attaches the program again after [TCP.Rest].
@@ -71,7 +76,8 @@ func (t *TCP) Take(local, remote netip.AddrPort) (e End, ok bool) {
 	}
 	e = v.End
 	v.End = End{Segments: e.Segments, Retrans: e.Retrans, Spurious: e.Spurious}
-	v.Data = 0                                    // reset, since a packet may have arrived after the lookup
+	// forget the arrival time of the last data, since another packet may have arrived after the lookup
+	v.Data = 0
 	_ = ends.Update(key[:], &v, ebpf.UpdateExist) // fails if the entry was evicted
 	return e, true
 }

@@ -12,15 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Counter is a total over the threads of a group: a count, or a time in ns.
+// A Counter identifies a total over the threads of a group of processes. The total is a count, or a time in ns.
 type Counter int
 
-// Counters. Those before [Runs] are times, which also grow while a wait is in progress.
+// The counters of a group. Those before [Runs] are times, which also grow while a wait is in progress.
 const (
-	running   Counter = iota // the state of a thread on a CPU; not counted
+	running   Counter = iota // the state of a thread that is on a CPU; its time is not counted
 	Runnable                 // time waiting for a CPU
 	Throttled                // time throttled by a CPU quota
-	asleep                   // time asleep for an unknown reason; the next three counters are sleeps too
+	asleep                   // time asleep for an unknown reason; the next three counters cover known reasons
 	Disk                     // time asleep in a sync or file system call
 	Lock                     // time asleep on a contended lock
 	Fault                    // time asleep in a page fault or a memory stall
@@ -33,17 +33,18 @@ const (
 	Runs  // number of times that a thread got a CPU
 	Disks // number of sleeps in a sync or file system call
 	Locks // number of sleeps on a lock
-	Syncs // this and the next three count the completed calls of Sync, Read, Write and File
+	Syncs // number of completed fsync and similar calls
+	// Reads, Writes and Files are the numbers of completed calls whose times are in [Read], [Write] and [File].
 	Reads
 	Writes
 	Files
 
-	// The Behind counters split the [Runnable] time of completed waits by the task that had the CPU. For BehindOwn,
-	// that task belongs to the same group.
+	// BehindOwn and the next three counters split the [Runnable] time of completed waits by the task that had the CPU
+	// meanwhile. BehindOwn is the time waiting behind a task of the same group.
 	BehindOwn
-	BehindGroups // a task of another group had the CPU
-	BehindOthers // a task outside of all groups had the CPU
-	BehindIdle   // the CPU was idle
+	BehindGroups // time waiting for a CPU behind a task of another group
+	BehindOthers // time waiting for a CPU behind a task outside of all groups
+	BehindIdle   // time waiting for a CPU that was idle
 
 	numCounters
 )
@@ -51,7 +52,7 @@ const (
 // Totals holds every counter of a group.
 type Totals [numCounters]uint64
 
-// Threads measures where the threads of groups of processes spend their time.
+// Threads is a tracer that measures where threads spend their time, summed over each group of processes.
 type Threads struct {
 	*attachedObject
 	totalsMem []byte // the memory-mapped bo_totals map
@@ -59,17 +60,17 @@ type Threads struct {
 	mu          sync.Mutex // guards the fields below
 	groups      []groupState
 	openedAt    int64
-	resumedAt   int64 // start of the latest window, a period in which the programs are attached
-	pausedAt    int64 // end of the latest window; 0 while it lasts
-	restedNanos int64 // total length in ns of the completed rests; see [Threads.Rest]
+	resumedAt   int64 // time in ns at which the programs were last attached
+	pausedAt    int64 // time in ns at which [Threads.Rest] detached the programs; 0 while they are attached
+	restedNanos int64 // total time in ns for which the programs were detached, up to the last Resume
 	numRests    uint32
 }
 
 // A groupState is the userspace state of one group's counters.
 type groupState struct {
 	clocks       [Runs]waitClock
-	windowStart  Totals // the totals at the start of the latest window
-	windowCounts Totals // the counts of the latest window, set when it ends
+	windowStart  Totals // the totals at the time when the programs were last attached
+	windowCounts Totals // the counts from the last attach until the programs were detached; set by Rest
 }
 
 // A waitClock is the userspace state of a time counter that grows while threads wait.
@@ -90,7 +91,7 @@ const (
 func (c *waitClock) read(word, now uint64) uint64 {
 	waiters := word & (1<<waiterBits - 1)
 	shifted := word - waiters + waiters*now<<waiterBits
-	// ignore a step back, which means that the previous reading was slightly too high
+	// Ignore a decrease, which means that the previous reading was slightly too high.
 	if step := int64(shifted - c.last); step > 0 {
 		c.last = shifted
 		c.total += uint64(step) >> waiterBits
@@ -98,7 +99,8 @@ func (c *waitClock) read(word, now uint64) uint64 {
 	return c.total
 }
 
-// OpenThreads starts counting for groups 0 to groups-1. The error matches [errors.ErrUnsupported].
+// OpenThreads attaches the BPF programs and starts counting for the groups numbered 0 to groups-1. Any error matches
+// [errors.ErrUnsupported].
 func OpenThreads(groups int) (*Threads, error) {
 	t, err := openThreads(groups)
 	if err != nil {
@@ -131,12 +133,12 @@ func openThreads(groups int) (*Threads, error) {
 // Close detaches the programs.
 func (t *Threads) Close() error { return t.close() }
 
-// Add puts a process, its threads and its future children into a group. A process that has exited or that is in a
-// group already is no error.
+// Add puts a process, its threads and its future children into a group. It returns nil if the process has exited or is
+// already in a group.
 func (t *Threads) Add(group, pid int) error { return addProcess(t.Maps["bo_threads"], group+1, pid) }
 
-// Totals returns a group's counters. Between [Threads.Rest] and [Threads.Resume], it extrapolates them from their rates
-// in the preceding window.
+// Totals returns a group's counters. While the programs are detached, between [Threads.Rest] and [Threads.Resume], it
+// extrapolates the counters from their rates in the preceding period of measurement.
 func (t *Threads) Totals(group int) Totals {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -147,7 +149,7 @@ func (t *Threads) totals(group int) Totals {
 	g := &t.groups[group]
 	totals := t.readCounters(group)
 	for c := range numCounters {
-		if c == Reclaim { // the reclaim programs stay attached during a rest
+		if c == Reclaim { // the memory reclaim programs are never detached, so this counter needs no extrapolation
 			continue
 		}
 		if t.pausedAt != 0 {
@@ -174,7 +176,8 @@ func (t *Threads) readCounters(group int) (totals Totals) {
 	return totals
 }
 
-// Rest detaches the frequently run programs. The same goroutine must call [Threads.Resume] before it calls Rest again.
+// Rest detaches the frequently run BPF programs. The same goroutine must call [Threads.Resume] before it calls Rest
+// again.
 func (t *Threads) Rest() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
