@@ -20,7 +20,7 @@ type user struct{ uid, gid int }
 
 // lookupSudoUser returns the user who ran sudo. It returns false unless this process runs as root on that user's
 // behalf.
-func sudoUser() (user, bool) {
+func lookupSudoUser() (user, bool) {
 	uid, uidErr := strconv.ParseUint(os.Getenv("SUDO_UID"), 10, 32)
 	gid, gidErr := strconv.ParseUint(os.Getenv("SUDO_GID"), 10, 32)
 	valid := uidErr == nil && gidErr == nil && uid != 0 && max(uid, gid) < math.MaxUint32
@@ -30,14 +30,14 @@ func sudoUser() (user, bool) {
 // Give makes the user who ran sudo the owner of a file that the caller has just created. It ignores errors, because
 // some file systems have no owners.
 func Give(f *os.File) {
-	if u, ok := sudoUser(); ok {
+	if u, ok := lookupSudoUser(); ok {
 		_ = f.Chown(u.uid, u.gid)
 	}
 }
 
 // chownToSudoUser is like [Give] for a path. It does not follow a symbolic link.
 func chownToSudoUser(path string) {
-	if u, ok := sudoUser(); ok {
+	if u, ok := lookupSudoUser(); ok {
 		_ = os.Lchown(path, u.uid, u.gid) // some file systems have no owners
 	}
 }
@@ -62,7 +62,7 @@ func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 	if dirErr != nil || fileErr != nil || dir.Mode()&fs.ModeSticky == 0 {
 		return nil, err
 	}
-	if u, ok := sudoUser(); ok && uidOf(file) == u.uid && file.Mode()&fs.ModeSymlink == 0 {
+	if u, ok := lookupSudoUser(); ok && uidOf(file) == u.uid && file.Mode()&fs.ModeSymlink == 0 {
 		// safe: in a sticky directory, no other user can replace the file
 		return os.OpenFile(path, flag&^os.O_CREATE, perm)
 	}

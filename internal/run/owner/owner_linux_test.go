@@ -11,7 +11,7 @@ import (
 
 const nobodyUID = 65534
 
-func must(t *testing.T, errs ...error) {
+func failOnError(t *testing.T, errs ...error) {
 	t.Helper()
 	for _, err := range errs {
 		if err != nil {
@@ -25,16 +25,16 @@ func TestOnlyNewFilesAreChownedToSudoUser(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("SUDO_UID", "65534")
 	t.Setenv("SUDO_GID", "65534")
-	must(t, os.Mkdir("old", 0o755), os.WriteFile("old/file", nil, 0o600), MkdirAll("old/new/deep", 0o755))
+	failOnError(t, os.Mkdir("old", 0o755), os.WriteFile("old/file", nil, 0o600), MkdirAll("old/new/deep", 0o755))
 	for _, name := range []string{"old/file", "old/report"} {
 		f, err := OpenFile(name, os.O_WRONLY|os.O_TRUNC, 0o600)
-		must(t, err, f.Close())
+		failOnError(t, err, f.Close())
 	}
-	must(t, os.Mkdir("run", 0o755), Adopt("run"), os.Mkdir("run/data", 0),
+	failOnError(t, os.Mkdir("run", 0o755), Adopt("run"), os.Mkdir("run/data", 0),
 		os.WriteFile("run/data/tool", nil, 0), os.Chmod("run/data/tool", 0o100|fs.ModeSetuid|fs.ModeSetgid),
 		os.Link("run/data/tool", "run/twin"), os.Link("old/file", "run/hard"), os.Symlink("../old", "run/soft"),
 		syscall.Mkfifo("run/fifo", 0o600))
-	must(t, os.Rename("run", "moved"), os.Symlink("old", "run"), Release("run"), Release("old"))
+	failOnError(t, os.Rename("run", "moved"), os.Symlink("old", "run"), Release("run"), Release("old"))
 	for _, tt := range []struct {
 		path string
 		uid  uint32
@@ -52,7 +52,7 @@ func TestOnlyNewFilesAreChownedToSudoUser(t *testing.T) {
 		{"moved/fifo", nobodyUID, 0},
 	} {
 		st, err := os.Lstat(tt.path)
-		must(t, err)
+		failOnError(t, err)
 		if uid := st.Sys().(*syscall.Stat_t).Uid; uid != tt.uid || (tt.mode != 0 && st.Mode() != tt.mode) {
 			t.Errorf("%s: user %d, mode %v; want %+v", tt.path, uid, st.Mode(), tt)
 		}
@@ -66,7 +66,7 @@ func TestSudoUserRejectsInvalidUIDs(t *testing.T) {
 	t.Setenv("SUDO_GID", "1")
 	for _, uid := range []string{"", "0", "-1", "me", "4294967295", "4294967297"} {
 		t.Setenv("SUDO_UID", uid)
-		if u, ok := sudoUser(); ok {
+		if u, ok := lookupSudoUser(); ok {
 			t.Errorf("SUDO_UID=%s: %+v", uid, u)
 		}
 	}

@@ -19,7 +19,7 @@ var adoptedDirs sync.Map
 // Adopt declares that everything in dir is this command's output, so that [Release] later transfers its ownership to
 // the user who ran sudo.
 func Adopt(dir string) error {
-	if _, ok := sudoUser(); !ok {
+	if _, ok := lookupSudoUser(); !ok {
 		return nil
 	}
 	path, err := filepath.Abs(dir)
@@ -49,13 +49,13 @@ func Pending() (dirs []string) {
 // symbolic link, and skips devices, other file systems, and files that also have a hard link outside dir.
 func Release(dir string) error {
 	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in Adopt
-	held, ok := adoptedDirs.LoadAndDelete(path)
+	openRoot, ok := adoptedDirs.LoadAndDelete(path)
 	if !ok {
 		return nil
 	}
-	root := held.(*os.Root)
+	root := openRoot.(*os.Root)
 	defer root.Close()
-	u, _ := sudoUser()
+	u, _ := lookupSudoUser()
 	top, err := root.Stat(".")
 	if err == nil {
 		w := chownWalker{user: u, device: inodeOf(top).device, linksSeen: map[inode]uint64{}}
