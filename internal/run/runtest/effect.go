@@ -7,11 +7,11 @@ import "brownout/internal/run"
 // the fault. A test that takes a single measurement should accept such an overshoot; `brownout calibrate` checks the
 // tolerance.
 func Overshot(requested, measured map[string]any) bool {
-	requestedNS := max(nanoseconds(requested["add_ns"]), nanoseconds(requested["length_ns"]))
-	return measured[run.OnlyLate] == true || (requestedNS > 0 && nanoseconds(measured["p50_ns"]) >= requestedNS)
+	requestedNS := max(toNanoseconds(requested["add_ns"]), toNanoseconds(requested["length_ns"]))
+	return measured[run.OnlyLate] == true || (requestedNS > 0 && toNanoseconds(measured["p50_ns"]) >= requestedNS)
 }
 
-func nanoseconds(value any) int64 {
+func toNanoseconds(value any) int64 {
 	if fromJSON, ok := value.(float64); ok {
 		return int64(fromJSON)
 	}
