@@ -15,9 +15,9 @@ import (
 
 // A Freezer stops all processes of a group with the freezer of one cgroup version.
 type Freezer struct {
-	Version int // cgroup version, 1 or 2
-	file    string
-	g       *Group
+	Version     int // cgroup version, 1 or 2
+	controlFile string
+	g           *Group
 }
 
 // Freezer returns the group's freezer for a cgroup version (1 or 2), or an error matching [errors.ErrUnsupported].
@@ -87,8 +87,8 @@ func (f *Freezer) Freeze(ctx context.Context) error {
 // FreezeOr is like [Freezer.Freeze], but also returns as soon as stopWaiting returns true, with the freeze still in
 // place. A task in uninterruptible sleep freezes only when it leaves the kernel, so the caller can use stopWaiting to
 // report that the remaining tasks cannot run anyway.
-func (f *Freezer) FreezeOr(ctx context.Context, enough func() bool) error {
-	err := f.setFrozen(ctx, true, enough)
+func (f *Freezer) FreezeOr(ctx context.Context, stopWaiting func() bool) error {
+	err := f.setFrozen(ctx, true, stopWaiting)
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
@@ -102,7 +102,7 @@ func (f *Freezer) Thaw(ctx context.Context) error {
 	return f.setFrozen(ctx, false, func() bool { return false })
 }
 
-func (f *Freezer) setFrozen(ctx context.Context, frozen bool, enough func() bool) error {
+func (f *Freezer) setFrozen(ctx context.Context, frozen bool, stopWaiting func() bool) error {
 	verb := "thaw"
 	value := "0"
 	if frozen {
@@ -115,14 +115,14 @@ func (f *Freezer) setFrozen(ctx context.Context, frozen bool, enough func() bool
 	for pause := 100 * time.Microsecond; ; pause = min(2*pause, 5*time.Millisecond) {
 		// One write is enough for v2. On v1, the write must be repeated while the state is FREEZING
 		// (Documentation/admin-guide/cgroup-v1/freezer-subsystem.rst).
-		if err := write(f.file, value); err != nil {
+		if err := writeCgroupFile(f.controlFile, value); err != nil {
 			return fmt.Errorf("%s group %s: %w", verb, f.g.name, err)
 		}
 		isFrozen, err := f.Frozen()
 		if err != nil {
 			return fmt.Errorf("%s group %s: %w", verb, f.g.name, err)
 		}
-		if isFrozen == frozen || enough() {
+		if isFrozen == frozen || stopWaiting() {
 			return nil
 		}
 		if err := sleepContext(ctx, pause); err != nil {
@@ -138,10 +138,10 @@ func (f *Freezer) Frozen() (bool, error) { return f.FrozenBy(nil) }
 // FrozenBy is like [Freezer.Frozen], but reads through files, which keeps the file open for frequent polling.
 func (f *Freezer) FrozenBy(files *proc.Reader) (bool, error) {
 	if f.Version == 2 {
-		b, err := files.Read(filepath.Join(filepath.Dir(f.file), "cgroup.events"))
+		b, err := files.Read(filepath.Join(filepath.Dir(f.controlFile), "cgroup.events"))
 		return bytes.Contains(b, []byte("frozen 1")), err
 	}
-	b, err := files.Read(f.file)
+	b, err := files.Read(f.controlFile)
 	return string(bytes.TrimSpace(b)) == "FROZEN", err
 }
 
@@ -150,7 +150,7 @@ func (f *Freezer) FrozenBy(files *proc.Reader) (bool, error) {
 func (g *Group) FrozenBy(files *proc.Reader) (frozen bool, err error) {
 	err = errors.ErrUnsupported
 	for _, f := range []Freezer{{2, g.v2Path() + "/cgroup.freeze", g}, {1, g.v1Path("freezer") + "/freezer.state", g}} {
-		if filepath.Dir(f.file) == "/" {
+		if filepath.Dir(f.controlFile) == "/" {
 			continue // the host has no hierarchy of this cgroup version
 		}
 		if isFrozen, e := f.FrozenBy(files); e == nil {

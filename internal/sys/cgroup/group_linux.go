@@ -95,7 +95,7 @@ func (g *Group) createOrRollBack() error {
 		_ = unix.Rmdir(d.path)
 	}
 	if top != nil {
-		err = errors.Join(err, top.restore())
+		err = errors.Join(err, top.moveBackFromLeaf())
 	}
 	return err
 }
@@ -114,7 +114,7 @@ func (h *Host) Open(name string) (*Group, error) {
 		return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
 	}
 	if slices.ContainsFunc(g.dirs, func(d groupDir) bool { return d.viaContainerd }) {
-		lib, err := cgroup1.Load(cgroup1.StaticPath("/"+name), cgroup1.WithHierarchy(g.subsystems))
+		lib, err := cgroup1.Load(cgroup1.StaticPath("/"+name), cgroup1.WithHierarchy(g.containerdSubsystems))
 		if err != nil && !errors.Is(err, cgroup1.ErrCgroupDeleted) {
 			return nil, fmt.Errorf("open cgroup %s: %w", name, err)
 		}
@@ -132,7 +132,7 @@ func (h *Host) Open(name string) (*Group, error) {
 
 // newGroup returns a Group with its directory paths filled in. It does not create the directories.
 func (h *Host) newGroup(name string) (*Group, error) {
-	if err := checkName(name); err != nil {
+	if err := validateGroupName(name); err != nil {
 		return nil, err
 	}
 	g := &Group{host: h, name: name}
@@ -171,10 +171,10 @@ func hasStandardLayout(h *hierarchy) bool {
 	return true
 }
 
-// subsystems returns the controllers that containerd/cgroups should use. By default (cgroup1.Default), the library
+// containerdSubsystems returns the controllers that containerd/cgroups should use. By default (cgroup1.Default), the library
 // would use every controller that it finds below the first cgroup mount, whichever that is, and create parent groups in
 // all of them.
-func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
+func (g *Group) containerdSubsystems() ([]cgroup1.Subsystem, error) {
 	var ss []cgroup1.Subsystem
 	for _, d := range g.dirs {
 		if !d.viaContainerd {
@@ -206,7 +206,7 @@ func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
 func (g *Group) create() (err error) {
 	if slices.ContainsFunc(g.dirs, func(d groupDir) bool { return d.viaContainerd }) {
 		g.v1Manager, err = cgroup1.New(cgroup1.StaticPath("/"+g.name), &specs.LinuxResources{},
-			cgroup1.WithHierarchy(g.subsystems))
+			cgroup1.WithHierarchy(g.containerdSubsystems))
 		if err != nil {
 			return err
 		}
@@ -230,7 +230,7 @@ func (g *Group) create() (err error) {
 		}
 	}
 	for _, d := range g.dirs { // verify the file system type, since mkdir also succeeds outside of a cgroup file system
-		if v := g.host.kernel.version(d.path); v != d.hierarchy.version {
+		if v := g.host.fs.version(d.path); v != d.hierarchy.version {
 			return fmt.Errorf("%s is not in a cgroup v%d file system", d.path, d.hierarchy.version)
 		}
 	}
@@ -258,7 +258,7 @@ func inheritCPUs(d groupDir) error {
 				}
 				continue
 			}
-			if err := write(own, strings.TrimSpace(string(b))); err != nil {
+			if err := writeCgroupFile(own, strings.TrimSpace(string(b))); err != nil {
 				return err
 			}
 		}
@@ -272,14 +272,14 @@ func inheritCPUs(d groupDir) error {
 // therefore only creates the directory, and the controllers are chosen here.
 func (g *Group) createUnified(d groupDir) (err error) {
 	if g.v2Manager, err = cgroup2.NewManager(d.hierarchy.dir, "/"+g.name, &cgroup2.Resources{}); err != nil {
-		return enableError(d.hierarchy.dir, err)
+		return explainEnableControllersError(d.hierarchy.dir, err)
 	}
 	want := d.hierarchy.delegatedControllers()
 	if len(want) == 0 {
 		return nil
 	}
 	if err := g.v2Manager.ToggleControllers(want, cgroup2.Enable); err != nil {
-		return enableError(filepath.Dir(d.path), err)
+		return explainEnableControllersError(filepath.Dir(d.path), err)
 	}
 	got, err := g.v2Manager.Controllers()
 	if err != nil {
@@ -297,9 +297,9 @@ func (g *Group) createUnified(d groupDir) (err error) {
 	return nil
 }
 
-// enableError adds a remedy to an error from enabling controllers for the children of parent. The kernel returns EBUSY
+// explainEnableControllersError adds a remedy to an error from enabling controllers for the children of parent. The kernel returns EBUSY
 // while parent contains processes, unless parent is the host's root cgroup.
-func enableError(parent string, err error) error {
+func explainEnableControllersError(parent string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EBUSY):
 		return &unsupported.Error{
@@ -420,7 +420,7 @@ func (g *Group) V2Dir() (*os.File, error) {
 // Add moves a process into the group, in every hierarchy.
 func (g *Group) Add(pid int) error {
 	for _, d := range g.dirs {
-		if err := write(filepath.Join(d.path, "cgroup.procs"), fmt.Sprint(pid)); err != nil {
+		if err := writeCgroupFile(filepath.Join(d.path, "cgroup.procs"), fmt.Sprint(pid)); err != nil {
 			return fmt.Errorf("move process %d into group %s: %w", pid, g.name, err)
 		}
 	}
@@ -483,7 +483,7 @@ func subtreeDirs(dir string) []string {
 // started in the group with CLONE_INTO_CGROUP is killed immediately (seen on Linux 6.18; the kernel compares the
 // group's kill count with that of the parent process's group), so a node could not be restarted.
 func (g *Group) Kill() error {
-	if in, err := g.contains(os.Getpid()); err != nil || in {
+	if in, err := g.containsProcess(os.Getpid()); err != nil || in {
 		return fmt.Errorf("kill group %s: this process is in it: %w", g.name, cmp.Or(err, error(syscall.EDEADLK)))
 	}
 	var errs []error
@@ -522,15 +522,15 @@ func (g *Group) killIfMember(pid int) error {
 		return err
 	}
 	defer p.Close()
-	in, err := g.contains(pid)
+	in, err := g.containsProcess(pid)
 	if err != nil || !in {
 		return err
 	}
 	return p.Signal(syscall.SIGKILL)
 }
 
-// contains reports whether a process is in the group or below it, in any hierarchy.
-func (g *Group) contains(pid int) (bool, error) {
+// containsProcess reports whether a process is in the group or below it, in any hierarchy.
+func (g *Group) containsProcess(pid int) (bool, error) {
 	b, err := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if errors.Is(err, syscall.ESRCH) { // the process was reaped after the file was looked up
 		err = os.ErrNotExist
@@ -564,7 +564,7 @@ func (g *Group) Delete(ctx context.Context) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		left, err := g.removeDirs()
 		if left == 0 {
-			return g.restoreTop()
+			return g.restoreContainerCgroup()
 		}
 		last = err
 		g.unblockProcesses()
@@ -579,7 +579,7 @@ func (g *Group) Delete(ctx context.Context) error {
 
 // restoreContainerCgroup moves a container's processes back from [Leaf] to the container's top cgroup, if g was the
 // last top-level group.
-func (g *Group) restoreTop() error {
+func (g *Group) restoreContainerCgroup() error {
 	if !g.isTopLevel() {
 		return nil
 	}
@@ -612,14 +612,14 @@ func (g *Group) unblockProcesses() {
 		for _, sub := range subtreeDirs(d.path) {
 			clearIOLimits(sub) // a process that waits for throttled I/O dies only once that I/O completes
 			if d.hierarchy.version == 2 {
-				_ = write(filepath.Join(sub, "cgroup.freeze"), "0")
+				_ = writeCgroupFile(filepath.Join(sub, "cgroup.freeze"), "0")
 				continue
 			}
 			if slices.Contains(d.hierarchy.controllers, "freezer") {
-				_ = write(filepath.Join(sub, "freezer.state"), "THAWED")
+				_ = writeCgroupFile(filepath.Join(sub, "freezer.state"), "THAWED")
 			}
 			if slices.Contains(d.hierarchy.controllers, "memory") {
-				_ = write(filepath.Join(sub, "memory.oom_control"), "0") // wakes processes that wait for memory
+				_ = writeCgroupFile(filepath.Join(sub, "memory.oom_control"), "0") // wakes processes that wait for memory
 			}
 		}
 	}
@@ -639,7 +639,7 @@ func sleepContext(ctx context.Context, d time.Duration) error {
 
 // writeCgroupFile writes a value to a cgroup file in one call. Unlike [os.WriteFile], it does not create the file,
 // because that would succeed silently in a directory that is not a cgroup.
-func write(file, value string) error {
+func writeCgroupFile(file, value string) error {
 	f, err := os.OpenFile(file, os.O_WRONLY, 0)
 	if err != nil {
 		return err

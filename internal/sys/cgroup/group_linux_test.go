@@ -22,7 +22,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-var sink int
+var spinSink int
 
 // TestMain runs the tests, or acts as one of their helper processes if BROWNOUT_TEST_CHILD is set.
 func TestMain(m *testing.M) {
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 	case "spin": // burns CPU until killed
 		fmt.Println("ready")
 		for n := 0; ; n++ {
-			sink = n
+			spinSink = n
 		}
 	case "tick": // prints the gap of a 1 ms ticker whenever it exceeds 30 ms
 		last := time.Now()
@@ -169,7 +169,7 @@ func TestDiscoverFindsControllersOnThisHost(t *testing.T) {
 	}
 }
 
-func TestCreateMakesTheDirectoriesThatPlanReturns(t *testing.T) {
+func TestCreatedCgroupHasPredictedDirectoriesAndCanBeOpened(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
 	if want := h.Plan(g.Name()); !slices.Equal(g.Paths(), want) {
@@ -204,7 +204,7 @@ func TestCreateMakesTheDirectoriesThatPlanReturns(t *testing.T) {
 
 // TestChildOfThreadThatJoinedCgroupStartsInThatCgroup moves a single thread into a cgroup and starts a process from it.
 // A node's init process does the same, so that its child is subject to the cgroup's limits while init itself is not.
-func TestChildOfThreadThatJoinedGroupIsInGroup(t *testing.T) {
+func TestChildOfThreadThatJoinedCgroupStartsInThatCgroup(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
 	files, err := g.TasksFiles()

@@ -19,7 +19,7 @@ import (
 type Host struct {
 	mode        Mode
 	hierarchies []hierarchy
-	kernel      kernel
+	fs          cgroupFS
 }
 
 // Discover locates the controllers. A host without cgroups is not an error; an unreadable /proc is.
@@ -30,20 +30,20 @@ func Discover() (*Host, error) {
 	}
 	own, err := os.ReadFile("/proc/self/cgroup")
 	if errors.Is(err, os.ErrNotExist) {
-		return &Host{kernel: realKernel{}}, nil // the kernel was built without cgroups
+		return &Host{fs: realCgroupFS{}}, nil // the kernel was built without cgroups
 	}
 	if err != nil {
 		return nil, fmt.Errorf("discover cgroups: %w", err)
 	}
-	return discover(string(mountinfo), string(own), realKernel{})
+	return discover(string(mountinfo), string(own), realCgroupFS{})
 }
 
-func discover(mountinfo, own string, k kernel) (*Host, error) {
+func discover(mountinfo, procCgroup string, k cgroupFS) (*Host, error) {
 	ms, err := parseMounts(mountinfo)
 	if err != nil {
 		return nil, fmt.Errorf("discover cgroups: %w", err)
 	}
-	paths, err := parseProcCgroup(own)
+	paths, err := parseProcCgroup(procCgroup)
 	if err != nil {
 		return nil, fmt.Errorf("discover cgroups: %w", err)
 	}
@@ -51,7 +51,7 @@ func discover(mountinfo, own string, k kernel) (*Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("discover cgroups: %w", err)
 	}
-	h := &Host{hierarchies: hs, kernel: k}
+	h := &Host{hierarchies: hs, fs: k}
 	v1 := slices.ContainsFunc(hs, func(h hierarchy) bool { return h.version == 1 })
 	v2 := slices.ContainsFunc(hs, func(h hierarchy) bool { return h.version == 2 })
 	switch {
@@ -65,10 +65,10 @@ func discover(mountinfo, own string, k kernel) (*Host, error) {
 	return h, nil
 }
 
-// realKernel implements the kernel interface by querying the running kernel.
-type realKernel struct{}
+// realCgroupFS implements the kernel interface by querying the running kernel.
+type realCgroupFS struct{}
 
-func (realKernel) version(dir string) int {
+func (realCgroupFS) version(dir string) int {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0
@@ -82,9 +82,9 @@ func (realKernel) version(dir string) int {
 	return 0
 }
 
-func (realKernel) writable(dir string) bool { return unix.Access(dir, unix.W_OK) == nil }
+func (realCgroupFS) writable(dir string) bool { return unix.Access(dir, unix.W_OK) == nil }
 
-func (realKernel) controllers(dir string) ([]string, error) {
+func (realCgroupFS) controllers(dir string) ([]string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers"))
 	return strings.Fields(string(b)), err
 }
@@ -193,7 +193,7 @@ func (h *Host) List() ([]string, error) {
 			continue
 		}
 		for _, e := range es {
-			if e.IsDir() && checkName(e.Name()) == nil && !slices.Contains(names, e.Name()) {
+			if e.IsDir() && validateGroupName(e.Name()) == nil && !slices.Contains(names, e.Name()) {
 				names = append(names, e.Name())
 			}
 		}

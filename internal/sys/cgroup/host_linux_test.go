@@ -13,17 +13,17 @@ func TestControllerErrorExplainsWhyItIsUnavailable(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		mountinfo, own string
-		k              fakeKernel
+		k              fakeCgroupFS
 		ask            string
 		mode           Mode
 		want           string // expected substring of the error; "" if no error is expected
 	}{
-		{"v2 has it", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpu io"}, "cpu", V2, ""},
-		{"blkio is called io on v2", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpu io"}, "blkio", V2, ""},
-		{"v2 was not given it", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "memory"}, "cpu", V2, "cpu controller: not among the controllers of /sys/fs/cgroup (in a container: --privileged"},
-		{"v2 is read-only", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, readOnly: map[string]bool{"/sys/fs/cgroup": true}, v2Controllers: "cpu"}, "cpu", V2, "cpu controller: v2 at /sys/fs/cgroup is read-only (run as root"},
-		{"v1 lacks it", "33 32 0:30 / /c/cpu rw - cgroup cgroup rw,cpu\n", "1:cpu:/\n", fakeKernel{versions: map[string]int{"/c/cpu": 1}}, "memory", V1, "mount -t cgroup -o memory"},
-		{"nothing is mounted", "", "", fakeKernel{}, "cpu", "", "no cgroup file system is mounted"},
+		{"v2 has it", v2, "0::/\n", fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpu io"}, "cpu", V2, ""},
+		{"blkio is called io on v2", v2, "0::/\n", fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpu io"}, "blkio", V2, ""},
+		{"v2 was not given it", v2, "0::/\n", fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "memory"}, "cpu", V2, "cpu controller: not among the controllers of /sys/fs/cgroup (in a container: --privileged"},
+		{"v2 is read-only", v2, "0::/\n", fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, readOnly: map[string]bool{"/sys/fs/cgroup": true}, v2Controllers: "cpu"}, "cpu", V2, "cpu controller: v2 at /sys/fs/cgroup is read-only (run as root"},
+		{"v1 lacks it", "33 32 0:30 / /c/cpu rw - cgroup cgroup rw,cpu\n", "1:cpu:/\n", fakeCgroupFS{versions: map[string]int{"/c/cpu": 1}}, "memory", V1, "mount -t cgroup -o memory"},
+		{"nothing is mounted", "", "", fakeCgroupFS{}, "cpu", "", "no cgroup file system is mounted"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h, err := discover(tt.mountinfo, tt.own, tt.k)
@@ -47,7 +47,7 @@ func TestControllerErrorExplainsWhyItIsUnavailable(t *testing.T) {
 	}
 }
 
-func TestEnableError(t *testing.T) {
+func TestFailureToEnableControllersSuggestsARemedy(t *testing.T) {
 	for _, tt := range []struct {
 		err         error
 		unsupported bool
@@ -58,14 +58,14 @@ func TestEnableError(t *testing.T) {
 		{syscall.EOPNOTSUPP, true, "threaded"},
 		{syscall.EIO, false, "input/output error"},
 	} {
-		err := enableError("/sys/fs/cgroup", tt.err)
+		err := explainEnableControllersError("/sys/fs/cgroup", tt.err)
 		if errors.Is(err, errors.ErrUnsupported) != tt.unsupported || !strings.Contains(err.Error(), tt.cure) {
 			t.Errorf("enableError(%v) = %v, want %q", tt.err, err, tt.cure)
 		}
 	}
 }
 
-func TestParseIO(t *testing.T) {
+func TestIOStatParsersSumCountersOverDevices(t *testing.T) {
 	r, w := parseBlkio([]byte("254:0 Read 4096\n254:0 Write 100\n254:0 Sync 5\n7:1 Read 4\n7:1 Write 1\nTotal 4201\n"))
 	if r != 4100 || w != 101 {
 		t.Errorf("parseBlkio = %d, %d; want 4100, 101", r, w)
@@ -77,14 +77,14 @@ func TestParseIO(t *testing.T) {
 	}
 }
 
-func TestParseFlat(t *testing.T) {
-	kv := parseFlat([]byte("nr_periods 12\nnr_throttled 3\nword\n\nnegative -4\nthrottled_time 99 trailing\n"))
+func TestParseFlatKeyedSkipsMalformedLines(t *testing.T) {
+	kv := parseFlatKeyed([]byte("nr_periods 12\nnr_throttled 3\nword\n\nnegative -4\nthrottled_time 99 trailing\n"))
 	if kv["nr_periods"] != 12 || kv["nr_throttled"] != 3 || kv["throttled_time"] != 99 || len(kv) != 3 {
 		t.Errorf("parseFlat = %v", kv)
 	}
 }
 
-func TestQuotaPercent(t *testing.T) {
+func TestQuotaPercentIsQuotaDividedByPeriod(t *testing.T) {
 	if p := (Quota{20 * time.Millisecond, 100 * time.Millisecond}).Percent(); p != 20 {
 		t.Errorf("percent = %v, want 20", p)
 	}

@@ -28,7 +28,7 @@ const shortContainerIDLen = 12
 // Find opens a cgroup by its directory, by its path in /proc/PID/cgroup, by the name of a systemd unit, or by the id of
 // a container. The error matches [os.ErrNotExist] if there is none.
 func (h *Host) Find(name string) (*Found, error) {
-	if at, err := filepath.Abs(name); err == nil && h.kernel.version(at) != 0 {
+	if at, err := filepath.Abs(name); err == nil && h.fs.version(at) != 0 {
 		if _, err := os.Stat(filepath.Join(at, "cgroup.procs")); err != nil {
 			return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
 		}
@@ -60,17 +60,17 @@ func (h *Host) Find(name string) (*Found, error) {
 func (h *Host) existingGroup(path string) *Group {
 	g := &Group{host: h, name: filepath.Join("/", path)}
 	for i := range h.hierarchies {
-		if at, ok := h.locate(&h.hierarchies[i], g.name); ok {
+		if at, ok := h.findCgroupDir(&h.hierarchies[i], g.name); ok {
 			g.dirs = append(g.dirs, groupDir{path: at, hierarchy: &h.hierarchies[i]})
 		}
 	}
 	return g
 }
 
-// locate returns the directory of a cgroup path in a hierarchy, and reports whether the cgroup exists there.
-func (h *Host) locate(hi *hierarchy, path string) (at string, ok bool) {
+// findCgroupDir returns the directory of a cgroup path in a hierarchy, and reports whether the cgroup exists there.
+func (h *Host) findCgroupDir(hi *hierarchy, path string) (at string, ok bool) {
 	at = filepath.Join(hi.dir, strings.TrimPrefix(path, hi.root))
-	return at, isAtOrBelow(path, hi.root) && h.kernel.version(at+"/.") == hi.version
+	return at, isAtOrBelow(path, hi.root) && h.fs.version(at+"/.") == hi.version
 }
 
 // findByUnitOrContainer returns the paths of the outermost cgroups that match name, which is the name of a systemd unit
@@ -119,7 +119,7 @@ func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
 		if hi.version == 1 {
 			key = hi.controllers[0]
 		}
-		at, ok := h.locate(hi, paths[key])
+		at, ok := h.findCgroupDir(hi, paths[key])
 		if !ok {
 			continue
 		}
@@ -130,12 +130,12 @@ func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
 			}
 			for _, file := range []string{"memory.limit_in_bytes", "memory.max", "memory.high"} {
 				n, err := readInt(filepath.Join(up, file)) // "max" (no limit) fails to parse and is skipped
-				if err == nil && n < unlimitedThreshold && (limits.Memory == 0 || n < limits.Memory) {
+				if err == nil && n < unlimitedMemoryThreshold && (limits.Memory == 0 || n < limits.Memory) {
 					limits.Memory = n
 				}
 			}
 		}
-		if !isRoot(at, hi.version) {
+		if !isHostRootCgroup(at, hi.version) {
 			g.dirs = append(g.dirs, groupDir{path: at, hierarchy: hi})
 		}
 	}
@@ -157,7 +157,7 @@ func quotaPercent(dir string) float64 {
 
 // isHostRootCgroup reports whether a cgroup is the host's root cgroup. It returns false for the root of a cgroup
 // namespace.
-func isRoot(dir string, version int) bool {
+func isHostRootCgroup(dir string, version int) bool {
 	if version == 1 {
 		_, err := os.Stat(filepath.Join(dir, "release_agent"))
 		return err == nil

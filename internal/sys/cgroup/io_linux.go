@@ -49,10 +49,10 @@ func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 			}
 			words = append(words, ioMaxKeys[i]+"="+value)
 		}
-		err = write(filepath.Join(dir, "io.max"), strings.Join(words, " "))
+		err = writeCgroupFile(filepath.Join(dir, "io.max"), strings.Join(words, " "))
 	} else {
 		for i, v := range l.values() {
-			if err = write(throttleFile(dir, i), fmt.Sprintf("%s %d", name, v)); err != nil { // 0 removes the limit
+			if err = writeCgroupFile(throttleFile(dir, i), fmt.Sprintf("%s %d", name, v)); err != nil { // 0 removes the limit
 				break
 			}
 		}
@@ -69,22 +69,22 @@ func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 
 // clearIOLimits removes the I/O limits of all devices in one cgroup directory, if it has any.
 func clearIOLimits(dir string) {
-	lift := func(file, value string) {
+	clearLimit := func(file, value string) {
 		b, _ := proc.ReadFile(file)
 		for line := range strings.Lines(string(b)) {
 			if f := strings.Fields(line); len(f) > 1 {
-				_ = write(file, f[0]+" "+value)
+				_ = writeCgroupFile(file, f[0]+" "+value)
 			}
 		}
 	}
 	for i := range throttleFiles {
-		lift(throttleFile(dir, i), "0")
+		clearLimit(throttleFile(dir, i), "0")
 	}
 	none := make([]string, len(ioMaxKeys))
 	for i, key := range ioMaxKeys {
 		none[i] = key + "=max"
 	}
-	lift(filepath.Join(dir, "io.max"), strings.Join(none, " "))
+	clearLimit(filepath.Join(dir, "io.max"), strings.Join(none, " "))
 }
 
 // IOLimit reads the limits of a device.
@@ -144,17 +144,17 @@ func (g *Group) IOAccount() (IOAccount, error) {
 
 // Account returns one counter of a device from the text of an [IOAccount] file, or 0 if the device is not listed.
 // v1Label is the counter's name on v1 (Read or Write), and v2Key is its name on v2 (rios, wbytes, ...).
-func Account(text string, dev uint64, word, key string) (int64, error) {
+func Account(text string, dev uint64, v1Label, v2Key string) (int64, error) {
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
 		if len(fields) < 2 || fields[0] != deviceName(dev) {
 			continue
 		}
-		if fields[1] == word && len(fields) == 3 {
+		if fields[1] == v1Label && len(fields) == 3 {
 			return strconv.ParseInt(fields[2], 10, 64)
 		}
 		for _, f := range fields[1:] {
-			if k, v, _ := strings.Cut(f, "="); k == key {
+			if k, v, _ := strings.Cut(f, "="); k == v2Key {
 				return strconv.ParseInt(v, 10, 64)
 			}
 		}

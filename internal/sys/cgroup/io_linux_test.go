@@ -46,7 +46,7 @@ func TestDeleteKillsProcessBlockedOnThrottledIO(t *testing.T) {
 	}
 }
 
-func TestIOLimitsAreReadBack(t *testing.T) {
+func TestSetIOLimitRoundTripsThroughKernel(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	_, dev := testDevice(t)
 	for _, l := range []IOLimit{{WriteBytes: 1 << 20}, {ReadBytes: 4096, ReadOps: 2, WriteOps: 20}, {}} {

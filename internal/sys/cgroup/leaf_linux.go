@@ -74,12 +74,12 @@ func (h *hierarchy) delegateControllers() error {
 		if err := h.moveToLeaf(); err != nil {
 			return err
 		}
-		err := write(file, enable)
+		err := writeCgroupFile(file, enable)
 		if err == nil {
 			return nil
 		}
 		if !errors.Is(err, syscall.EBUSY) || sleepContext(ctx, time.Millisecond) != nil {
-			return errors.Join(enableError(h.dir, err), h.restore())
+			return errors.Join(explainEnableControllersError(h.dir, err), h.moveBackFromLeaf())
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (h *hierarchy) delegateControllers() error {
 // moveToLeaf moves the processes of the top cgroup to [Leaf], so that the top cgroup can delegate controllers. The
 // caller must hold the lock of lockTop.
 func (h *hierarchy) moveToLeaf() error {
-	if ps, err := members(h.dir); err != nil || len(ps) == 0 {
+	if ps, err := listMemberPIDs(h.dir); err != nil || len(ps) == 0 {
 		return err
 	}
 	if why := h.whyNotMovable(); why != "" {
@@ -99,14 +99,14 @@ func (h *hierarchy) moveToLeaf() error {
 	}
 	leaf := filepath.Join(h.dir, Leaf)
 	if err := os.Mkdir(leaf, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-		return enableError(h.dir, err)
+		return explainEnableControllersError(h.dir, err)
 	}
-	if err := moveAll(h.dir, leaf); err != nil {
+	if err := moveAllProcesses(h.dir, leaf); err != nil {
 		return errors.Join(&unsupported.Error{
 			What: "cgroup v2 controllers",
 			Why:  fmt.Sprintf("%s cannot delegate controllers while it contains processes: %v", h.dir, err),
 			Cure: "stop them, or start brownout in its own container",
-		}, h.restore())
+		}, h.moveBackFromLeaf())
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (h *hierarchy) whyNotMovable() string {
 
 // moveBackFromLeaf moves the processes back from [Leaf] to the top cgroup, unless a run's group still exists. The
 // caller must hold the lock of lockTop.
-func (h *hierarchy) restore() error {
+func (h *hierarchy) moveBackFromLeaf() error {
 	leaf := filepath.Join(h.dir, Leaf)
 	if _, err := os.Stat(leaf); errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -137,7 +137,7 @@ func (h *hierarchy) restore() error {
 		return err
 	}
 	for _, e := range es {
-		if e.IsDir() && e.Name() != Leaf && checkName(e.Name()) == nil {
+		if e.IsDir() && e.Name() != Leaf && validateGroupName(e.Name()) == nil {
 			return nil // deleting the last run's group will move the processes back
 		}
 	}
@@ -148,12 +148,12 @@ func (h *hierarchy) restore() error {
 		return err
 	}
 	if cs := strings.Fields(string(enabled)); len(cs) > 0 {
-		if err := write(file, "-"+strings.Join(cs, " -")); err != nil {
+		if err := writeCgroupFile(file, "-"+strings.Join(cs, " -")); err != nil {
 			return fmt.Errorf("move processes back from %s: %w (%w)", leaf, errControllersInUse, err)
 		}
 	}
 	for deadline := time.Now().Add(moveTimeout); ; {
-		if err := moveAll(leaf, h.dir); err != nil {
+		if err := moveAllProcesses(leaf, h.dir); err != nil {
 			return err
 		}
 		err := unix.Rmdir(leaf)
@@ -166,43 +166,43 @@ func (h *hierarchy) restore() error {
 	}
 }
 
-// moveAll moves processes from one group to another. It repeats until the first group is empty, because processes that
+// moveAllProcesses moves processes from one group to another. It repeats until the first group is empty, because processes that
 // fork meanwhile leave children behind.
-func moveAll(from, to string) error {
+func moveAllProcesses(from, to string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
 	defer cancel()
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
-		ps, err := members(from)
+		ps, err := listMemberPIDs(from)
 		if err != nil || len(ps) == 0 {
 			return err
 		}
-		var stuck error
+		var moveErr error
 		for _, pid := range ps {
 			if pid == 0 {
 				// A process that a container runtime starts for "exec" is briefly invisible in this PID namespace.
-				stuck = errors.New("it contains a process of another PID namespace")
+				moveErr = errors.New("it contains a process of another PID namespace")
 				continue
 			}
-			if err := write(filepath.Join(to, "cgroup.procs"), strconv.Itoa(pid)); err != nil &&
+			if err := writeCgroupFile(filepath.Join(to, "cgroup.procs"), strconv.Itoa(pid)); err != nil &&
 				!errors.Is(err, syscall.ESRCH) {
-				stuck = fmt.Errorf("move process %d to %s: %w", pid, to, err)
+				moveErr = fmt.Errorf("move process %d to %s: %w", pid, to, err)
 			}
 		}
-		if stuck == nil { // all were moved, but new processes may have started meanwhile
+		if moveErr == nil { // all were moved, but new processes may have started meanwhile
 			if ctx.Err() != nil {
 				return fmt.Errorf("processes fork faster than they can be moved to %s", to)
 			}
 			continue
 		}
 		if sleepContext(ctx, pause) != nil {
-			return stuck
+			return moveErr
 		}
 	}
 }
 
 // listMemberPIDs returns the processes that are directly in a group. A process that is invisible in this PID namespace
 // is listed as 0.
-func members(dir string) ([]int, error) {
+func listMemberPIDs(dir string) ([]int, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
 	if err != nil {
 		return nil, err
@@ -233,5 +233,5 @@ func (h *Host) Restore() error {
 	if _, err := os.Stat(filepath.Join(top.dir, Leaf)); err != nil {
 		return err
 	}
-	return top.restore()
+	return top.moveBackFromLeaf()
 }

@@ -73,7 +73,7 @@ func runContainerChecks(t *testing.T) {
 	}
 	state := func() string {
 		t.Helper()
-		ps, err := members(top.dir)
+		ps, err := listMemberPIDs(top.dir)
 		on, err2 := proc.ReadFile(filepath.Join(top.dir, "cgroup.subtree_control"))
 		es, err3 := filepath.Glob(filepath.Join(top.dir, Prefix+"*"))
 		if err := errors.Join(err, err2, err3); err != nil {
@@ -155,7 +155,7 @@ func runContainerChecks(t *testing.T) {
 	}
 	other := filepath.Join(top.dir, "other")
 	if err := errors.Join(os.Mkdir(other, 0o755),
-		write(filepath.Join(other, "cgroup.subtree_control"), "+"+top.delegatedControllers()[0])); err != nil {
+		writeCgroupFile(filepath.Join(other, "cgroup.subtree_control"), "+"+top.delegatedControllers()[0])); err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Delete(t.Context()); err != nil {
@@ -172,7 +172,7 @@ func runContainerChecks(t *testing.T) {
 	want("at the end", before)
 }
 
-func TestTopCgroupProcessesAreNotMovedFromOutside(t *testing.T) {
+func TestProcessesAreNotMovedOutOfACgroupThatLacksThisProcess(t *testing.T) {
 	for _, tt := range []struct {
 		own, root string
 		want      bool

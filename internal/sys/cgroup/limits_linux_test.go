@@ -8,7 +8,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestWeightsBurstsAndCPUsAreReadBack(t *testing.T) {
+func TestCPUSharesBurstAndCpusetAcceptOnlyValidValues(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	needs.Supported(t, g.SetCPUShares(MaxShares))
 	if err := g.SetCPUShares(MaxShares + 1); err == nil {
@@ -46,7 +46,7 @@ func TestWeightsBurstsAndCPUsAreReadBack(t *testing.T) {
 	}
 }
 
-func TestMemoryLimitsAreReadBack(t *testing.T) {
+func TestMemoryLimitCanBeLoweredRaisedAndRemoved(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	unset, err := g.MemoryLimit()
 	needs.Supported(t, err)

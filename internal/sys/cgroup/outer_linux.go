@@ -27,9 +27,9 @@ func OuterQuotas() []OuterQuota {
 	return outerQuotas(string(mountinfo), string(own))
 }
 
-func outerQuotas(mountinfo, own string) (out []OuterQuota) {
+func outerQuotas(mountinfo, procCgroup string) (out []OuterQuota) {
 	mounts, _ := parseMounts(mountinfo) // ignore parse errors, which [Discover] reports
-	paths, _ := parseProcCgroup(own)
+	paths, _ := parseProcCgroup(procCgroup)
 	path, v1 := paths["cpu"]
 	version := 1
 	if !v1 {

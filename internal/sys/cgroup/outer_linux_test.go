@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestOuterQuotasFindsAncestorQuota(t *testing.T) {
+func TestCPUQuotaOfAncestorCgroupIsFoundOnV1AndV2(t *testing.T) {
 	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text + "\n")} }
 	for _, tt := range []struct {
 		mount, own string

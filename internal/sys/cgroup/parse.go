@@ -32,8 +32,8 @@ type Controller struct {
 // net_cls, perf_event, ...), a process stays in its current group.
 var usedControllers = []string{"cpu", "cpuacct", "memory", "freezer", "pids", "blkio", "io", "cpuset"}
 
-// A mount is a line of /proc/self/mountinfo that shows a cgroup hierarchy.
-type mount struct {
+// A cgroupMount is a line of /proc/self/mountinfo that shows a cgroup hierarchy.
+type cgroupMount struct {
 	root    string // the cgroup that is mounted, as seen from the mount's own namespace
 	point   string
 	v2      bool
@@ -41,8 +41,8 @@ type mount struct {
 }
 
 // parseMounts finds the mounted hierarchies in the text of /proc/self/mountinfo, proc_pid_mountinfo(5).
-func parseMounts(mountinfo string) ([]mount, error) {
-	var ms []mount
+func parseMounts(mountinfo string) ([]cgroupMount, error) {
+	var ms []cgroupMount
 	for line := range strings.Lines(mountinfo) {
 		line = strings.TrimSuffix(line, "\n")
 		if line == "" {
@@ -57,7 +57,7 @@ func parseMounts(mountinfo string) ([]mount, error) {
 		if t[0] != "cgroup" && t[0] != "cgroup2" {
 			continue
 		}
-		m := mount{root: unescape(h[3]), point: unescape(h[4]), v2: t[0] == "cgroup2"}
+		m := cgroupMount{root: unescapeMountinfo(h[3]), point: unescapeMountinfo(h[4]), v2: t[0] == "cgroup2"}
 		if len(t) > 2 {
 			m.options = strings.Split(t[2], ",")
 		}
@@ -68,8 +68,8 @@ func parseMounts(mountinfo string) ([]mount, error) {
 
 var octalEscapeRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\\[0-7]{3}`) })
 
-// unescape undoes the octal escapes of mountinfo for space, tab, newline and backslash.
-func unescape(s string) string {
+// unescapeMountinfo undoes the octal escapes of mountinfo for space, tab, newline and backslash.
+func unescapeMountinfo(s string) string {
 	return octalEscapeRegexp().ReplaceAllStringFunc(s, func(e string) string {
 		return string([]byte{(e[1]-'0')<<6 | (e[2]-'0')<<3 | (e[3] - '0')})
 	})
@@ -122,7 +122,7 @@ func (h *hierarchy) delegatedControllers() []string {
 }
 
 // A cgroupFS provides the facts about a cgroup mount that mountinfo does not contain. Tests replace it with a fake.
-type kernel interface {
+type cgroupFS interface {
 	// version returns 1 or 2 for a directory that really is in a cgroup file
 	// system of that version, else 0.
 	version(dir string) int
@@ -134,7 +134,7 @@ type kernel interface {
 // findHierarchies returns the usable hierarchies. Groups are created at the top of each mount: on a host that is the
 // root of the hierarchy, and in a container it is the container's own group, whatever its path in /proc/self/cgroup. A
 // later process can thus find the groups without knowing the cgroup of the process that created them.
-func findHierarchies(ms []mount, own map[string]string, k kernel) ([]hierarchy, error) {
+func findHierarchies(ms []cgroupMount, own map[string]string, k cgroupFS) ([]hierarchy, error) {
 	var hs []hierarchy
 	seen := map[string]int{} // maps a hierarchy's controller list, or "" for v2, to its index in hs
 	for _, m := range ms {
@@ -183,8 +183,8 @@ func findHierarchies(ms []mount, own map[string]string, k kernel) ([]hierarchy, 
 
 var nameElementRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,126}$`) })
 
-// checkName returns an error unless name is a valid name for one of brownout's groups.
-func checkName(name string) error {
+// validateGroupName returns an error unless name is a valid name for one of brownout's groups.
+func validateGroupName(name string) error {
 	if !strings.HasPrefix(name, Prefix) || path.Clean(name) != name {
 		return fmt.Errorf("cgroup %q does not begin with %s", name, Prefix)
 	}
@@ -196,9 +196,9 @@ func checkName(name string) error {
 	return nil
 }
 
-// parseFlat parses a flat keyed file, such as cpu.stat, cgroup.events or memory.events. It ignores lines that do not
+// parseFlatKeyed parses a flat keyed file, such as cpu.stat, cgroup.events or memory.events. It ignores lines that do not
 // start with a key and a number.
-func parseFlat(b []byte) map[string]uint64 {
+func parseFlatKeyed(b []byte) map[string]uint64 {
 	kv := map[string]uint64{}
 	for line := range strings.Lines(string(b)) {
 		if f := strings.Fields(line); len(f) >= 2 {

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestCheckName(t *testing.T) {
+func TestValidateGroupNameAcceptsOnlyPrefixedPlainNames(t *testing.T) {
 	for _, tt := range []struct {
 		name, in string
 		ok       bool
@@ -28,20 +28,20 @@ func TestCheckName(t *testing.T) {
 		{"nothing", "", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if err := checkName(tt.in); (err == nil) != tt.ok {
+			if err := validateGroupName(tt.in); (err == nil) != tt.ok {
 				t.Errorf("checkName(%q) = %v", tt.in, err)
 			}
 		})
 	}
 }
 
-func TestUnescape(t *testing.T) {
-	if got, want := unescape(`/a\040b\134c\011`), "/a b\\c\t"; got != want {
+func TestUnescapeMountinfoDecodesOctalEscapes(t *testing.T) {
+	if got, want := unescapeMountinfo(`/a\040b\134c\011`), "/a b\\c\t"; got != want {
 		t.Errorf("unescape = %q, want %q", got, want)
 	}
 }
 
-func TestQuotaFor(t *testing.T) {
+func TestQuotaForConvertsPercentAndEnforcesKernelBounds(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		name    string
@@ -114,23 +114,23 @@ func FuzzParse(f *testing.F) {
 }
 
 // A fakeCgroupFS implements the cgroupFS interface from a recorded cgroup layout.
-type fakeKernel struct {
+type fakeCgroupFS struct {
 	versions      map[string]int // cgroup version by directory; 0 if another mount hides the directory
 	readOnly      map[string]bool
 	v2Controllers string // contents of cgroup.controllers in the top cgroup of the v2 hierarchy
 }
 
-func (k fakeKernel) version(dir string) int   { return k.versions[dir] }
-func (k fakeKernel) writable(dir string) bool { return !k.readOnly[dir] }
-func (k fakeKernel) controllers(string) ([]string, error) {
+func (k fakeCgroupFS) version(dir string) int   { return k.versions[dir] }
+func (k fakeCgroupFS) writable(dir string) bool { return !k.readOnly[dir] }
+func (k fakeCgroupFS) controllers(string) ([]string, error) {
 	return strings.Fields(k.v2Controllers), nil
 }
 
-func TestFindHierarchies(t *testing.T) {
+func TestFindHierarchiesReturnsUsableCgroupMounts(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		mountinfo, own string
-		k              fakeKernel
+		k              fakeCgroupFS
 		want           []string
 	}{
 		{
@@ -145,7 +145,7 @@ func TestFindHierarchies(t *testing.T) {
 41 31 0:38 / /sys/fs/cgroup/unified rw,relatime - cgroup2 cgroup2 rw
 `,
 			"9:name=systemd:/\n6:freezer:/\n4:memory:/agent/6f6b\n3:cpuset:/\n2:cpuacct:/\n1:cpu:/\n0::/\n",
-			fakeKernel{versions: map[string]int{
+			fakeCgroupFS{versions: map[string]int{
 				"/sys/fs/cgroup/cpu": 1, "/sys/fs/cgroup/cpuacct": 1, "/sys/fs/cgroup/memory": 1,
 				"/sys/fs/cgroup/freezer": 1,
 				"/sys/fs/cgroup/systemd": 1, "/sys/fs/cgroup/cpuset": 1, "/sys/fs/cgroup/unified": 2,
@@ -162,7 +162,7 @@ func TestFindHierarchies(t *testing.T) {
 39 30 0:35 / /sys/fs/cgroup/net_cls,net_prio rw,nosuid shared:19 - cgroup cgroup rw,net_cls,net_prio
 `,
 			"12:net_cls,net_prio:/\n11:blkio:/user.slice\n4:cpu,cpuacct:/user.slice\n1:name=systemd:/user.slice/session-1.scope\n0::/user.slice/session-1.scope\n",
-			fakeKernel{versions: map[string]int{
+			fakeCgroupFS{versions: map[string]int{
 				"/sys/fs/cgroup/cpu,cpuacct": 1, "/sys/fs/cgroup/blkio": 1, "/sys/fs/cgroup/unified": 2,
 				"/sys/fs/cgroup/net_cls,net_prio": 1,
 			}, v2Controllers: "memory"},
@@ -172,14 +172,14 @@ func TestFindHierarchies(t *testing.T) {
 			"v2 alone under systemd",
 			"29 23 0:26 / /sys/fs/cgroup rw,nosuid,nodev,noexec,relatime shared:4 - cgroup2 cgroup2 rw,nsdelegate,memory_recursiveprot\n",
 			"0::/user.slice/user-1000.slice/session-3.scope\n",
-			fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpuset cpu io memory hugetlb pids rdma misc"},
+			fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpuset cpu io memory hugetlb pids rdma misc"},
 			[]string{"2 /sys/fs/cgroup cpu,cpuset,hugetlb,io,memory,misc,pids,rdma"},
 		},
 		{
 			"v2 in an unprivileged container with its own cgroup namespace",
 			"1503 1502 0:26 / /sys/fs/cgroup ro,nosuid,nodev,noexec,relatime - cgroup2 cgroup rw,nsdelegate\n",
 			"0::/\n",
-			fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, readOnly: map[string]bool{"/sys/fs/cgroup": true}, v2Controllers: "cpu io memory pids"},
+			fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, readOnly: map[string]bool{"/sys/fs/cgroup": true}, v2Controllers: "cpu io memory pids"},
 			[]string{"2 /sys/fs/cgroup cpu,io,memory,pids ro"},
 		},
 		{
@@ -189,7 +189,7 @@ func TestFindHierarchies(t *testing.T) {
 702 700 0:32 /docker/4f2a /sys/fs/cgroup/memory rw,nosuid,nodev,noexec,relatime master:17 - cgroup cgroup rw,memory
 `,
 			"9:memory:/docker/4f2a\n4:cpu,cpuacct:/docker/4f2a\n",
-			fakeKernel{versions: map[string]int{"/sys/fs/cgroup/cpu,cpuacct": 1, "/sys/fs/cgroup/memory": 1}},
+			fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup/cpu,cpuacct": 1, "/sys/fs/cgroup/memory": 1}},
 			[]string{"1 /sys/fs/cgroup/cpu,cpuacct cpu,cpuacct", "1 /sys/fs/cgroup/memory memory"},
 		},
 		{
@@ -199,7 +199,7 @@ func TestFindHierarchies(t *testing.T) {
 33 32 0:30 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu
 `,
 			"1:cpu:/\n0::/\n",
-			fakeKernel{versions: map[string]int{"/sys/fs/cgroup/cpu": 1}},
+			fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup/cpu": 1}},
 			[]string{"1 /sys/fs/cgroup/cpu cpu"},
 		},
 		{
@@ -208,10 +208,10 @@ func TestFindHierarchies(t *testing.T) {
 34 32 0:30 / /tmp/cpu\040own rw - cgroup cgroup rw,cpu
 `,
 			"1:cpu:/\n",
-			fakeKernel{versions: map[string]int{"/sys/fs/cgroup/cpu": 1, "/tmp/cpu own": 1}, readOnly: map[string]bool{"/sys/fs/cgroup/cpu": true}},
+			fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup/cpu": 1, "/tmp/cpu own": 1}, readOnly: map[string]bool{"/sys/fs/cgroup/cpu": true}},
 			[]string{"1 /tmp/cpu own cpu"},
 		},
-		{"no cgroups at all", "27 1 254:0 / / rw - ext4 /dev/vda rw\n", "", fakeKernel{}, nil},
+		{"no cgroups at all", "27 1 254:0 / / rw - ext4 /dev/vda rw\n", "", fakeCgroupFS{}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			ms, err := parseMounts(tt.mountinfo)

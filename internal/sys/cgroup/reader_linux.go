@@ -10,10 +10,10 @@ import (
 
 // A Reader reads the statistics of any cgroup, not only those that brownout created. Unlike a [Group], it cannot change
 // the cgroup.
-type Reader struct{ statistics }
+type Reader struct{ statsSource }
 
 // A statsSource has the read-only methods of a [Group].
-type statistics interface {
+type statsSource interface {
 	StatBy(files *proc.Reader) (Stat, error)
 	PidsBy(files *proc.Reader) ([]int, error)
 	FrozenBy(files *proc.Reader) (bool, error)

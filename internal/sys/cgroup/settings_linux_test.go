@@ -10,7 +10,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestSettingsDistinguishesExternalChanges(t *testing.T) {
+func TestSettingsDistinguishesOwnLimitChangesFromExternalOnes(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	before, own := g.Settings("cpu")
 	if len(before) == 0 {
@@ -31,7 +31,7 @@ func TestSettingsDistinguishesExternalChanges(t *testing.T) {
 	if version == 2 {
 		file, value = "cpu.max", "max"
 	}
-	if err := write(filepath.Join(dir, file), value); err != nil {
+	if err := writeCgroupFile(filepath.Join(dir, file), value); err != nil {
 		t.Fatal(err)
 	}
 	if got, same := g.Settings("cpu"); same != now || got[file] == set[file] {
@@ -40,7 +40,7 @@ func TestSettingsDistinguishesExternalChanges(t *testing.T) {
 	}
 }
 
-func TestThreadsOmitsThreadThatLeftV1Group(t *testing.T) {
+func TestThreadListOmitsThreadThatLeftV1Cgroup(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	cmd, _ := startHelper(t, g, "spin")
 	pid := cmd.Process.Pid
@@ -65,10 +65,10 @@ func TestThreadsOmitsThreadThatLeftV1Group(t *testing.T) {
 	if tid == pid {
 		t.Skip("it has one thread")
 	}
-	if err := write(filepath.Join(filepath.Dir(dir), "tasks"), strconv.Itoa(tid)); err != nil {
+	if err := writeCgroupFile(filepath.Join(filepath.Dir(dir), "tasks"), strconv.Itoa(tid)); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = write(filepath.Join(dir, "tasks"), strconv.Itoa(tid)) }()
+	defer func() { _ = writeCgroupFile(filepath.Join(dir, "tasks"), strconv.Itoa(tid)) }()
 	if inside, _ := g.Threads("cpu"); slices.Contains(inside, tid) || !slices.Contains(inside, pid) {
 		t.Errorf("after thread %d left: %v", tid, inside)
 	}

@@ -60,7 +60,7 @@ func readFlatFile(files *proc.Reader, file string) (map[string]uint64, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseFlat(b), nil
+	return parseFlatKeyed(b), nil
 }
 
 func (g *Group) statCPU(files *proc.Reader, s *Stat) error {
