@@ -18,11 +18,11 @@ func TestControllerErrorExplainsWhyItIsUnavailable(t *testing.T) {
 		mode           Mode
 		want           string // expected substring of the error; "" if no error is expected
 	}{
-		{"v2 has it", v2, "0::/\n", fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpu io"}, "cpu", V2, ""},
+		{"controller is available in v2", v2, "0::/\n", fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpu io"}, "cpu", V2, ""},
 		{"blkio is called io on v2", v2, "0::/\n", fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpu io"}, "blkio", V2, ""},
-		{"v2 was not given it", v2, "0::/\n", fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "memory"}, "cpu", V2, "cpu controller: not among the controllers of /sys/fs/cgroup (in a container: --privileged"},
+		{"controller is not delegated to v2", v2, "0::/\n", fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "memory"}, "cpu", V2, "cpu controller: not among the controllers of /sys/fs/cgroup (in a container: --privileged"},
 		{"v2 is read-only", v2, "0::/\n", fakeCgroupFS{versions: map[string]int{"/sys/fs/cgroup": 2}, readOnly: map[string]bool{"/sys/fs/cgroup": true}, v2Controllers: "cpu"}, "cpu", V2, "cpu controller: v2 at /sys/fs/cgroup is read-only (run as root"},
-		{"v1 lacks it", "33 32 0:30 / /c/cpu rw - cgroup cgroup rw,cpu\n", "1:cpu:/\n", fakeCgroupFS{versions: map[string]int{"/c/cpu": 1}}, "memory", V1, "mount -t cgroup -o memory"},
+		{"controller is not mounted in v1", "33 32 0:30 / /c/cpu rw - cgroup cgroup rw,cpu\n", "1:cpu:/\n", fakeCgroupFS{versions: map[string]int{"/c/cpu": 1}}, "memory", V1, "mount -t cgroup -o memory"},
 		{"nothing is mounted", "", "", fakeCgroupFS{}, "cpu", "", "no cgroup file system is mounted"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

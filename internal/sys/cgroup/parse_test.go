@@ -16,15 +16,15 @@ func TestValidateGroupNameAcceptsOnlyPrefixedPlainNames(t *testing.T) {
 	}{
 		{"a run's group", "bo-k3f9-1234-567890", true},
 		{"a node's group", "bo-k3f9-1234-567890/n1", true},
-		{"a neighbour's", "bo-a/burner.1_x", true},
-		{"somebody else's", "system.slice", false},
+		{"name with dot and underscore", "bo-a/burner.1_x", true},
+		{"name without the prefix", "system.slice", false},
 		{"the root", "/", false},
 		{"an absolute path", "/bo-a", false},
-		{"out of ours", "bo-a/..", false},
-		{"out of ours and into another", "bo-a/../system.slice", false},
-		{"hidden", "bo-a/.x", false},
+		{"path that escapes with dot-dot", "bo-a/..", false},
+		{"path that escapes into another cgroup", "bo-a/../system.slice", false},
+		{"element that starts with a dot", "bo-a/.x", false},
 		{"an empty element", "bo-a//n1", false},
-		{"a control file", "bo-a/n1\n", false},
+		{"name with a newline", "bo-a/n1\n", false},
 		{"nothing", "", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -61,8 +61,8 @@ func TestQuotaForConvertsPercentAndEnforcesKernelBounds(t *testing.T) {
 		{"a period too long", 20, 2 * time.Second, Quota{}, "the kernel takes 1ms to 1s", false},
 		{"a quota too small", 5, 10 * ms, Quota{}, "with this period 10% or more, or with 5% a period of 20ms or more", false},
 		{"nothing", 0, 100 * ms, Quota{}, "not in 0..", false},
-		{"less than nothing", -5, 100 * ms, Quota{}, "not in 0..", false},
-		{"more than any host has", 1e9, 100 * ms, Quota{}, "not in 0..", false},
+		{"negative percentage", -5, 100 * ms, Quota{}, "not in 0..", false},
+		{"percentage above the maximum", 1e9, 100 * ms, Quota{}, "not in 0..", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := QuotaFor(tt.percent, tt.period)
@@ -134,7 +134,7 @@ func TestFindHierarchiesReturnsUsableCgroupMounts(t *testing.T) {
 		want           []string
 	}{
 		{
-			"every controller in v1 beside an empty v2, in a guest without systemd",
+			"all used controllers in v1 and none in v2, without systemd",
 			`31 23 0:28 / /sys/fs/cgroup rw,relatime - tmpfs tmpfs rw,mode=755
 32 31 0:29 / /sys/fs/cgroup/cpu rw,relatime - cgroup cgroup rw,cpu
 33 31 0:30 / /sys/fs/cgroup/cpuacct rw,relatime - cgroup cgroup rw,cpuacct
@@ -193,7 +193,7 @@ func TestFindHierarchiesReturnsUsableCgroupMounts(t *testing.T) {
 			[]string{"1 /sys/fs/cgroup/cpu,cpuacct cpu,cpuacct", "1 /sys/fs/cgroup/memory memory"},
 		},
 		{
-			"a mount that another covers is not there",
+			"mount hidden by another mount is ignored",
 			`31 23 0:28 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw
 32 31 0:29 / /sys/fs/cgroup rw - tmpfs tmpfs rw
 33 32 0:30 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu
@@ -203,7 +203,7 @@ func TestFindHierarchiesReturnsUsableCgroupMounts(t *testing.T) {
 			[]string{"1 /sys/fs/cgroup/cpu cpu"},
 		},
 		{
-			"of one hierarchy mounted twice the writable one counts",
+			"writable mount is preferred if a hierarchy is mounted twice",
 			`33 32 0:30 / /sys/fs/cgroup/cpu ro - cgroup cgroup ro,cpu
 34 32 0:30 / /tmp/cpu\040own rw - cgroup cgroup rw,cpu
 `,
