@@ -72,15 +72,15 @@ func onLockedThread(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
-		home, err := openNamespace(threadNamespacePath)
+		original, err := openNamespace(threadNamespacePath)
 		if err != nil {
 			runtime.UnlockOSThread()
 			done <- err
 			return
 		}
-		defer home.Close()
+		defer original.Close()
 		err = f()
-		if setns(home) == nil {
+		if setns(original) == nil {
 			runtime.UnlockOSThread()
 		}
 		done <- err

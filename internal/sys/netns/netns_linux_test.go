@@ -14,7 +14,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func inode(t *testing.T, path string) uint64 {
+func inodeNumber(t *testing.T, path string) uint64 {
 	t.Helper()
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
@@ -42,9 +42,9 @@ func TestNewNamespaceHoldsOnlyLoopback(t *testing.T) {
 	}
 }
 
-func TestDoLeavesNoThreadInTheNamespace(t *testing.T) {
+func TestThreadsReturnToOriginalNamespaceAfterDo(t *testing.T) {
 	needs.Host(t, needs.Root)
-	home := inode(t, "/proc/self/ns/net")
+	home := inodeNumber(t, "/proc/self/ns/net")
 	ns, err := New()
 	if err != nil {
 		t.Fatal(err)
@@ -60,13 +60,13 @@ func TestDoLeavesNoThreadInTheNamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, task := range tasks {
-		if got := inode(t, "/proc/self/task/"+task.Name()+"/ns/net"); got != home {
+		if got := inodeNumber(t, "/proc/self/task/"+task.Name()+"/ns/net"); got != home {
 			t.Errorf("thread %s is in namespace %d, want %d", task.Name(), got, home)
 		}
 	}
 }
 
-func TestSocketsKeepTheirNamespace(t *testing.T) {
+func TestSocketStaysInTheNamespaceWhereItWasOpened(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
