@@ -8,7 +8,7 @@ import (
 )
 
 // maxCPUNumber is the highest CPU number that a CPU list may contain.
-const maxCPU = 8191
+const maxCPUNumber = 8191
 
 // ParseCPUs parses a CPU list in the kernel's format, such as "0-2,4", and returns the CPUs in ascending order.
 func ParseCPUs(list string) ([]int, error) {
@@ -23,8 +23,8 @@ func ParseCPUs(list string) ([]int, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%q is not a list of CPUs, as in 0 or 0-2,4", list)
 		}
-		if b > maxCPU || a > b {
-			return nil, fmt.Errorf("%q: %s is not a range of CPUs from 0 to %d", list, part, maxCPU)
+		if b > maxCPUNumber || a > b {
+			return nil, fmt.Errorf("%q: %s is not a range of CPUs from 0 to %d", list, part, maxCPUNumber)
 		}
 		for c := a; c <= b; c++ {
 			cpus = append(cpus, int(c))

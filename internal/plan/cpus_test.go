@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestParseCPUs(t *testing.T) {
+func TestParseCPUsExpandsRangesAndRejectsInvalidLists(t *testing.T) {
 	for _, tt := range []struct {
 		in   string
 		want []int

@@ -35,7 +35,7 @@ func ParseDurations(list string) ([]time.Duration, error) {
 
 // traceOptionParams are the parameters that describe how to read a delay trace, which is a parameter of type
 // [Durations]. All except trace_name are consumed when the scenario is read, and do not appear in the plan.
-var traceOptions = []Param{
+var traceOptionParams = []Param{
 	{
 		Name: "unit", Type: Word, With: []string{"trace"}, Words: []string{"ns", "us", "ms", "s"},
 		Doc: "unit of the bare numbers in a trace",
@@ -55,7 +55,7 @@ var traceOptions = []Param{
 }
 
 // rateOptionParams replace the first entries of traceOptionParams for a parameter of type [Rates].
-var rateOptions = []Param{
+var rateOptionParams = []Param{
 	{
 		Name: "unit", Type: Word, With: []string{"trace"}, Doc: "unit of the bare rates in a trace",
 		Words: []string{"bit/s", "kbit/s", "Mbit/s", "Gbit/s", "Byte/s", "kByte/s", "MByte/s"},
@@ -71,10 +71,10 @@ func (t Type) Recorded() bool { return t == Durations || t == Rates }
 func withTraceOptions(kinds []Kind) []Kind {
 	for i, k := range kinds {
 		if slices.ContainsFunc(k.Params, func(p Param) bool { return p.Type == Durations }) {
-			kinds[i].Params = slices.Concat(k.Params, traceOptions)
+			kinds[i].Params = slices.Concat(k.Params, traceOptionParams)
 		}
 		if slices.ContainsFunc(k.Params, func(p Param) bool { return p.Type == Rates }) {
-			kinds[i].Params = slices.Concat(k.Params, rateOptions, traceOptions[len(rateOptions):])
+			kinds[i].Params = slices.Concat(k.Params, rateOptionParams, traceOptionParams[len(rateOptionParams):])
 		}
 	}
 	return kinds

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestParseDurations(t *testing.T) {
+func TestParseDurationsAcceptsOnlyCommaSeparatedNonNegativeDurations(t *testing.T) {
 	got, err := ParseDurations("5ms, 20ms,1s")
 	if want := []time.Duration{5e6, 20e6, 1e9}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%v, %v", got, err)

@@ -47,10 +47,10 @@ const (
 )
 
 // FixKinds lists all kinds of fixes. The parser, the schema and the docs are derived from this list.
-var FixKinds = slices.Concat(mitigations[:2], ActionKinds, mitigations[2:])
+var FixKinds = slices.Concat(mitigationKinds[:2], ActionKinds, mitigationKinds[2:])
 
-// mitigations are the kinds of fixes that cannot also be used as actions.
-var mitigations = []FixKind{
+// mitigationKinds are the kinds of fixes that cannot also be used as actions.
+var mitigationKinds = []FixKind{
 	{
 		Name: "limit.raise", Doc: "raise a limit: CPU quota, bandwidth, disk throughput, IOPS or memory",
 		Mechanism: "the active fault is updated to the new value",
@@ -119,7 +119,7 @@ func FixNamed(name string) (FixKind, bool) {
 }
 
 // limitParamByFaultKind maps each kind of fault whose limit a fix can raise to the parameter that holds the limit.
-var limitParams = map[string]string{
+var limitParamByFaultKind = map[string]string{
 	"cpu.quota": "percent", "net.rate": "limit", "disk.rate": "limit",
 	"disk.iops": "limit", "memory.limit": "limit",
 }
@@ -127,7 +127,7 @@ var limitParams = map[string]string{
 // LimitOf returns the parameter that holds the limit of a kind of fault, and whether the kind has one.
 func LimitOf(kind string) (Param, bool) {
 	k, _ := KindNamed(kind)
-	i := slices.IndexFunc(k.Params, func(p Param) bool { return p.Name == limitParams[kind] })
+	i := slices.IndexFunc(k.Params, func(p Param) bool { return p.Name == limitParamByFaultKind[kind] })
 	if i < 0 {
 		return Param{}, false
 	}
@@ -137,7 +137,7 @@ func LimitOf(kind string) (Param, bool) {
 // Limits returns the names of the fault kinds that set a limit, in the order of [Kinds].
 func Limits() (names []string) {
 	for _, k := range Kinds {
-		if _, ok := limitParams[k.Name]; ok {
+		if _, ok := limitParamByFaultKind[k.Name]; ok {
 			names = append(names, k.Name)
 		}
 	}

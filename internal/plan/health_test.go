@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestHealthSchedulePauseMatchesDocker(t *testing.T) {
+func TestHealthCheckIntervalsMatchDockerSchedule(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
 		schedule HealthSchedule
@@ -29,7 +29,7 @@ func TestHealthSchedulePauseMatchesDocker(t *testing.T) {
 	}
 }
 
-func TestHealthAllowanceSumsLongestDependencyChain(t *testing.T) {
+func TestHealthChecksExtendStartTimeoutByLongestDependencyChain(t *testing.T) {
 	const s = time.Second
 	group := func(name string, h *HealthSchedule, after ...string) Group {
 		g := Group{Name: name, Program: &Program{Ready: Question{Health: h}}}

@@ -15,18 +15,18 @@ const (
 	blockThrottleNote = "; or `provider: io.max` (cgroup v2) or `blkio.throttle` (v1), for op: read or op: write, on a " +
 		"dedicated ext4 on a loop device. These limit the I/O that the node's processes submit to the device, " +
 		"in steps of 100 ms. On v1 that covers direct I/O and writeback by fsync, but not background writeback"
-	perCallNote = ". With slowfs and seccomp, each read or write call of a program counts as one operation, however many requests the kernel splits it into. For mmap and io_uring, and with all other providers, each request counts"
-	silenceNote = ". The node sends nothing from before the kill until it is restarted: no FIN, no RST, " +
+	perCallNote    = ". With slowfs and seccomp, each read or write call of a program counts as one operation, however many requests the kernel splits it into. For mmap and io_uring, and with all other providers, each request counts"
+	nodeSilentNote = ". The node sends nothing from before the kill until it is restarted: no FIN, no RST, " +
 		"no reply to a new connection. Afterwards it resets its old connections, as a rebooted machine does"
-	silenceProbe = "; connection attempts from the clients' namespace, which must get no reply while the node is down" +
+	nodeSilentProbeNote = "; connection attempts from the clients' namespace, which must get no reply while the node is down" +
 		"; and the time until the node has a new process"
 	restartDoc = "downtime, from the exit of the node's last process to the restart; " +
 		"default: until the fault ends"
 	restartOrNeverDoc = restartDoc + ". never leaves the node down, and the run judges the others"
-	diskProbe         = "on a small file in the node's data directory, from a separate process"
+	diskProbeNote     = "on a small file in the node's data directory, from a separate process"
 )
 
-var diskOps = slices.Concat(FileOps, []string{"all"})
+var diskOpClasses = slices.Concat(FileOps, []string{"all"})
 
 // DiskDamage is the kind of fault that damages a node's files at rest.
 const DiskDamage = "disk.damage"
@@ -63,11 +63,11 @@ var diskKinds = []Kind{
 		Name: "disk.delay", Doc: "add latency to a node's file operations",
 		Providers: []string{"fuse", "seccomp", "dm-delay"},
 		Mechanism: slowfsNote + seccompNote + dmDelayNote + perCallNote,
-		Probe:     "the same operation " + diskProbe,
+		Probe:     "the same operation " + diskProbeNote,
 		Met:       "the target performs such an operation during the fault",
 		Where:     OnNodes, OneOf: []string{"add", "trace"}, Params: []Param{
 			{
-				Name: "op", Type: Word, Default: "fsync", Words: diskOps,
+				Name: "op", Type: Word, Default: "fsync", Words: diskOpClasses,
 				Doc: "operation class; fsync includes fdatasync",
 			},
 			{
@@ -92,12 +92,12 @@ var diskKinds = []Kind{
 		Name: "disk.hang", Doc: "make a node's file operations hang",
 		Providers: []string{"fuse", "seccomp"},
 		Mechanism: slowfsNote + seccompNote + perCallNote,
-		Probe: "an operation " + diskProbe +
+		Probe: "an operation " + diskProbeNote +
 			", which must block, while an operation of another class, or one on the underlying disk, must return",
 		Met:   "the target performs such an operation during the fault",
 		Where: OnNodes, Params: []Param{
 			{
-				Name: "op", Type: Word, Default: "fsync", Words: diskOps,
+				Name: "op", Type: Word, Default: "fsync", Words: diskOpClasses,
 				Doc: "operation class; fsync includes fdatasync",
 			},
 			{
@@ -111,7 +111,7 @@ var diskKinds = []Kind{
 		Name: "disk.rate", Doc: "limit a node's disk throughput",
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
 		Mechanism: slowfsNote + ": operations queue and are released at the limit" + blockThrottleNote,
-		Probe: "bursts of operations " + diskProbe +
+		Probe: "bursts of operations " + diskProbeNote +
 			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
 		Met:   "the target itself reaches the limit (with slowfs)",
 		Where: OnNodes, Params: []Param{
@@ -130,7 +130,7 @@ var diskKinds = []Kind{
 		Name: "disk.iops", Doc: "limit a node's IOPS",
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
 		Mechanism: slowfsNote + ": operations queue and are released at the limit" + blockThrottleNote + perCallNote,
-		Probe: "bursts of operations " + diskProbe +
+		Probe: "bursts of operations " + diskProbeNote +
 			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
 		Met:   "the target itself reaches the limit (with slowfs)",
 		Where: OnNodes, Params: []Param{
@@ -150,11 +150,11 @@ var diskKinds = []Kind{
 		Providers: []string{"fuse", "seccomp", "dm-flakey"},
 		Mechanism: slowfsNote + seccompNote + "; the failed operation has no effect" + dmFlakeyNote + perCallNote +
 			". A program that reads a file through mmap, as the library for kvserver's log does, gets SIGBUS instead of an error when a read fails (op: read or all), and crashes",
-		Probe: "the share of operations that fail with this error, " + diskProbe,
+		Probe: "the share of operations that fail with this error, " + diskProbeNote,
 		Met:   "an operation of the target fails",
 		Where: OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
 			{
-				Name: "op", Type: Word, Default: "fsync", Words: diskOps,
+				Name: "op", Type: Word, Default: "fsync", Words: diskOpClasses,
 				Doc: "operation class; fsync includes fdatasync",
 			},
 			{
@@ -193,15 +193,15 @@ var diskKinds = []Kind{
 			"unless it was fsynced; earlier writes survive whole",
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + ", which journals unsynced writes as for power.loss; the node is killed and its disk is " +
-			"mounted again. All file names survive. A write that a later truncation cut into is not torn" + silenceNote,
-		Probe: "a canary file in the node's data directory, read back afterwards" + silenceProbe,
+			"mounted again. All file names survive. A write that a later truncation cut into is not torn" + nodeSilentNote,
+		Probe: "a canary file in the node's data directory, read back afterwards" + nodeSilentProbeNote,
 		Met:   "the target has written data that it has not fsynced",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%",
 				Doc: "share of the last write that survives, in whole sectors of 512 bytes",
 			},
-			tailParam,
+			lostTailParam,
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
 		},
 	},
@@ -251,7 +251,7 @@ var diskKinds = []Kind{
 		Providers: []string{"fuse", "ext4"},
 		Mechanism: slowfsNote + ", which journals unsynced changes from the node's first start on (fuse); or a forced " +
 			"shutdown of the node's own ext4 on a loop device (ext4). The disk is then mounted again" +
-			silenceNote + ".\n" +
+			nodeSilentNote + ".\n" +
 			"- **Data** (fuse): a file's bytes and size return to what they were at its last fsync, fdatasync, " +
 			"msync(MS_SYNC), write with O_SYNC, O_DSYNC or RWF_DSYNC, or at the node's last syncfs or sync. " +
 			"Each of these covers the whole file, even where Linux syncs only a range. close, O_DIRECT, " +
@@ -276,13 +276,13 @@ var diskKinds = []Kind{
 		Probe: "canary files in the node's data directory, whose fsyncs save nothing of the node's: " +
 			"fsynced bytes must survive, " +
 			"and others must not (with ext4 they may, after background writeback)" +
-			silenceProbe,
+			nodeSilentProbeNote,
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, Never: true},
 			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"}, Doc: "which new, " +
 				"renamed and removed file names survive. ordered: those that ext4 and xfs keep. " +
 				"synced: only those that POSIX guarantees (provider: fuse only)"},
-			tailParam,
+			lostTailParam,
 		},
 	},
 	{
@@ -305,7 +305,7 @@ var diskKinds = []Kind{
 
 // lostTailParam is the parameter that selects what happens to appended data that a power failure loses. It has no
 // default value, so that the hash of a plan that omits the parameter does not depend on it.
-var tailParam = Param{
+var lostTailParam = Param{
 	Name: "tail", Type: Word, Words: []string{"cut", "zeros"},
 	Doc: "what becomes of lost appends. cut (the default): the file is shorter. zeros: the file keeps its new size " +
 		"and ends in zeros, as if the size had reached the disk before the data. Fsynced bytes never change",

@@ -14,8 +14,8 @@ const (
 
 const (
 	// Fragments of documentation that the DNS faults share.
-	dnsServer          = "the testbed's DNS server, which each node reaches at 127.0.0.11, "
-	dnsProbe           = "queries from the node's network namespace: "
+	dnsServerNote      = "the testbed's DNS server, which each node reaches at 127.0.0.11, "
+	dnsProbeNote       = "queries from the node's network namespace: "
 	dnsEffectCondition = "the node looks up a matching name during the fault; most programs do so only when they connect"
 )
 
@@ -28,8 +28,8 @@ var dnsKinds = []Kind{
 	{
 		Name: DNSDelay, Doc: "delay the answers to a node's DNS queries",
 		Providers: []string{"nameserver"},
-		Mechanism: dnsServer + "holds each answer back",
-		Probe:     dnsProbe + "their median latency, also for a name that does not match",
+		Mechanism: dnsServerNote + "holds each answer back",
+		Probe:     dnsProbeNote + "their median latency, also for a name that does not match",
 		Met:       dnsEffectCondition,
 		Where:     OnNodes, Params: []Param{
 			{
@@ -42,8 +42,8 @@ var dnsKinds = []Kind{
 	{
 		Name: DNSError, Doc: "fail a node's DNS queries",
 		Providers: []string{"nameserver"},
-		Mechanism: dnsServer + "returns an error or drops the query",
-		Probe:     dnsProbe + "the share that fails with this error, and none for a name that does not match",
+		Mechanism: dnsServerNote + "returns an error or drops the query",
+		Probe:     dnsProbeNote + "the share that fails with this error, and none for a name that does not match",
 		Met:       dnsEffectCondition,
 		Where:     OnNodes, Params: []Param{
 			{
@@ -60,8 +60,8 @@ var dnsKinds = []Kind{
 	{
 		Name: DNSStale, Doc: "keep a node's DNS answers as they were when the fault began",
 		Providers: []string{"nameserver"},
-		Mechanism: dnsServer + "answers from a copy of its records",
-		Probe:     dnsProbe + "a name whose address has changed must still resolve to the old one",
+		Mechanism: dnsServerNote + "answers from a copy of its records",
+		Probe:     dnsProbeNote + "a name whose address has changed must still resolve to the old one",
 		Met:       "a restart with `address: new` changes an address during the fault, and the node then looks it up",
 		Where:     OnNodes, Params: []Param{dnsNameParam},
 	},

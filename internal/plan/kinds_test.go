@@ -11,7 +11,7 @@ func TestFixKindsAreUniqueAndDocumented(t *testing.T) {
 		}
 		seen[k.Name] = true
 	}
-	for kind := range limitParams {
+	for kind := range limitParamByFaultKind {
 		if p, ok := LimitOf(kind); !ok || p.Worse != Lower {
 			t.Errorf("%s has no limit that a fix could raise", kind)
 		}

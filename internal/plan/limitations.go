@@ -44,13 +44,13 @@ var limitations = map[string]map[string][]limitation{
 		{Refusal{
 			"op", "other operations may be served by the kernel's cache and never reach the device",
 			"op: fsync, or op: read, or provider: fuse",
-		}, notIn("op", "", "fsync", "read")},
+		}, paramIsNoneOf("op", "", "fsync", "read")},
 	}},
 	"disk.error": {"dm-flakey": {
-		{Refusal{"op", "other operations may be served by the kernel's cache and never reach the device", "op: fsync, or provider: fuse"}, notIn("op", "", "fsync")},
+		{Refusal{"op", "other operations may be served by the kernel's cache and never reach the device", "op: fsync, or provider: fuse"}, paramIsNoneOf("op", "", "fsync")},
 		{
 			Refusal{"errno", "a failing device returns only EIO", "errno: EIO, or provider: fuse"},
-			notIn("errno", "", "EIO"),
+			paramIsNoneOf("errno", "", "EIO"),
 		},
 		{
 			Refusal{"percent", "dm-flakey fails all writes or none", "percent: 100%, or provider: fuse"},
@@ -68,7 +68,7 @@ var limitations = map[string]map[string][]limitation{
 		},
 	}},
 	"power.loss": {"ext4": {{
-		Refusal{"tail", "ext4 itself decides the size of a file", useFuseRemedy}, notIn("tail", "", "cut"),
+		Refusal{"tail", "ext4 itself decides the size of a file", useFuseRemedy}, paramIsNoneOf("tail", "", "cut"),
 	}}},
 	"process.pause": {"freezer2": freezerLimitations, "freezer1": freezerLimitations},
 	"memory.stall": {"cgroup2": {
@@ -175,6 +175,6 @@ func Refusals(kind, provider string) (all []Refusal) {
 }
 
 // paramIsNoneOf returns a predicate that reports whether the named string parameter differs from all the given values.
-func notIn(name string, words ...string) func(Params) bool {
-	return func(p Params) bool { return !slices.Contains(words, p.String(name)) }
+func paramIsNoneOf(name string, values ...string) func(Params) bool {
+	return func(p Params) bool { return !slices.Contains(values, p.String(name)) }
 }

@@ -151,32 +151,32 @@ type Layer struct {
 // A Schedule divides a calibrated open-loop load into consecutive slots of constant load. The load generator sends
 // operations according to the slots, and the verification of load entries compares the history with the same slots.
 type Schedule struct {
-	load    Load
-	at      time.Duration
-	pending []LoadEntry
-	active  []Layer
+	load           Load
+	nextSlotStart  time.Duration
+	pendingEntries []LoadEntry
+	activeLayers   []Layer
 }
 
 // Schedule returns the slots of the load, starting at the time from.
 func (l Load) Schedule(from time.Duration) *Schedule {
-	return &Schedule{load: l, at: from, pending: l.Entries}
+	return &Schedule{load: l, nextSlotStart: from, pendingEntries: l.Entries}
 }
 
 // Next returns the next slot. The multiplications in Next have explicit float64 conversions, which prevent fused
 // multiply-add, so that a plan is the same on every processor.
 func (s *Schedule) Next() Slot {
-	for ; len(s.pending) > 0 && s.pending[0].Start <= s.at; s.pending = s.pending[1:] {
-		s.active = append(s.active, Layer{LoadEntry: &s.pending[0]})
+	for ; len(s.pendingEntries) > 0 && s.pendingEntries[0].Start <= s.nextSlotStart; s.pendingEntries = s.pendingEntries[1:] {
+		s.activeLayers = append(s.activeLayers, Layer{LoadEntry: &s.pendingEntries[0]})
 	}
-	s.active = slices.DeleteFunc(s.active, func(l Layer) bool { return l.End <= s.at })
-	slot := Slot{Start: s.at, End: (s.at/slotLength + 1) * slotLength, Rate: s.load.Rate, Layers: s.active}
-	if len(s.pending) > 0 {
-		slot.End = min(slot.End, s.pending[0].Start)
+	s.activeLayers = slices.DeleteFunc(s.activeLayers, func(l Layer) bool { return l.End <= s.nextSlotStart })
+	slot := Slot{Start: s.nextSlotStart, End: (s.nextSlotStart/slotLength + 1) * slotLength, Rate: s.load.Rate, Layers: s.activeLayers}
+	if len(s.pendingEntries) > 0 {
+		slot.End = min(slot.End, s.pendingEntries[0].Start)
 	}
-	for i := range s.active {
-		l := &s.active[i]
+	for i := range s.activeLayers {
+		l := &s.activeLayers[i]
 		var until time.Duration
-		l.Severity, until = l.severity(s.at)
+		l.Severity, until = l.severityAt(s.nextSlotStart)
 		slot.End = min(slot.End, until)
 		if full := cmp.Or(l.Rate, float64(l.Factor*slot.Rate)); full > 0 || l.Idle {
 			slot.Rate += float64(l.Severity * (full - slot.Rate))
@@ -184,27 +184,27 @@ func (s *Schedule) Next() Slot {
 	}
 	share := 1.0
 	for _, t := range s.load.Thin {
-		if t.At > s.at {
+		if t.At > s.nextSlotStart {
 			slot.End = min(slot.End, t.At)
 			break
 		}
 		share = t.To
 	}
 	if t := s.load.Turns; t != nil {
-		slot.End = min(slot.End, (s.at/t.Slice+1)*t.Slice)
-		if !t.Has(s.at) {
+		slot.End = min(slot.End, (s.nextSlotStart/t.Slice+1)*t.Slice)
+		if !t.Has(s.nextSlotStart) {
 			share = 0
 		}
 	}
 	slot.Rate *= share
-	s.at = slot.End
+	s.nextSlotStart = slot.End
 	return slot
 }
 
 // severityAt returns the entry's severity in the slot that starts at the given time, and the time of its next step
 // change. A ramp or a sine wave of a load entry changes with every slot, whereas the same profile of a fault changes in
 // coarser steps.
-func (e *LoadEntry) severity(at time.Duration) (severity float64, until time.Duration) {
+func (e *LoadEntry) severityAt(at time.Duration) (severity float64, until time.Duration) {
 	p := e.Profile
 	mid := float64(at - e.Start + slotLength/2)
 	switch {

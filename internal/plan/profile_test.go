@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestProfileSeverityOverTime(t *testing.T) {
+func TestFaultSeverityFollowsStepFlapAndTraceProfiles(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
 		name    string
@@ -48,7 +48,7 @@ func TestProfileSeverityOverTime(t *testing.T) {
 	}
 }
 
-func TestProfileSteadySkipsStepsOfEqualSeverity(t *testing.T) {
+func TestNextSeverityChangeSkipsStepsOfEqualSeverity(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
 		profile  *Profile
@@ -66,7 +66,7 @@ func TestProfileSteadySkipsStepsOfEqualSeverity(t *testing.T) {
 	}
 }
 
-func TestRampAndSineReachFullSeverityInSteps(t *testing.T) {
+func TestRampAndSineProfilesReachFullSeverityInSteps(t *testing.T) {
 	ramp := &Profile{Ramp: 2 * time.Second}
 	last := 0.0
 	changes := 0
@@ -100,7 +100,7 @@ func TestRampAndSineReachFullSeverityInSteps(t *testing.T) {
 	}
 }
 
-func TestKindAtScalesParamsBySeverity(t *testing.T) {
+func TestFaultParametersAreScaledBySeverity(t *testing.T) {
 	k := Kind{Params: []Param{
 		{Name: "add", Type: Duration, Worse: Higher},
 		{Name: "limit", Type: BitRate, Worse: Lower},

@@ -15,7 +15,7 @@ func (t Target) assignReplicaSets(nodes Layout) {
 	maxRank := map[string]int{} // for each replica set, the highest index into order among its groups
 	for _, g := range groups {
 		set := sets[g.Name]
-		maxRank[set] = max(maxRank[set], slices.Index(order, t.leadership(g, nodes)))
+		maxRank[set] = max(maxRank[set], slices.Index(order, t.inferLeadership(g, nodes)))
 	}
 	for i, n := range nodes {
 		if n.Serves {
@@ -76,7 +76,7 @@ func (t Target) FixedLeaders(g Group, nodes Layout) Layout {
 
 // inferLeadership returns how many leaders a group of replicas has, as the group declares it or as its program implies
 // it.
-func (t Target) leadership(g Group, nodes Layout) selector.Leadership {
+func (t Target) inferLeadership(g Group, nodes Layout) selector.Leadership {
 	p := cmp.Or(g.Program, t.Program)
 	switch {
 	case p == nil:

@@ -20,19 +20,19 @@ type Space struct {
 
 // These sizes are in bytes. They were measured in runs of three nodes at 400 to 3000 operations per second.
 const (
-	historyPerOp     = 185
-	telemetryPerNode = 45e3 // of which requests.jsonl takes 10e3 to 27e3
-	tracePerOp       = 15   // on each node
-	maxTraces        = 1 << 30
-	entryOverhead    = 100      // the size of a write in a node's log or state, excluding its value
-	spareSpace       = 32 << 20 // for reports, logs, and the space reserved in case the disk fills up
-	defaultSegment   = 64 << 20
+	historyBytesPerOp           = 185
+	telemetryBytesPerNodePerSec = 45e3 // of which requests.jsonl takes 10e3 to 27e3
+	traceBytesPerOp             = 15   // on each node
+	maxTraceBytes               = 1 << 30
+	entryOverheadBytes          = 100      // the size of a write in a node's log or state, excluding its value
+	spareBytes                  = 32 << 20 // for reports, logs, and the space reserved in case the disk fills up
+	defaultSegmentBytes         = 64 << 20
 )
 
 // guessedMaxOpsPerSec is the maximum throughput that is assumed before it has been measured, and
 // guessedOpsPerSecPerClient is the assumed throughput of one client. Both are low, so that no run is rejected for a
 // rate that it would not reach.
-const guessedMax, guessedPerClient = 1000, 50
+const guessedMaxOpsPerSec, guessedOpsPerSecPerClient = 1000, 50
 
 // Space estimates the disk space of the plan's run.
 func (p *Plan) Space() Space {
@@ -48,20 +48,20 @@ func (p *Plan) Space() Space {
 	state := keys * written / max(writes, 1)
 	if l.Preload {
 		keys = float64(l.Keys)
-		loaded := keys * float64(l.ValueSize+entryOverhead)
+		loaded := keys * float64(l.ValueSize+entryOverheadBytes)
 		state = max(state, loaded)
 		written += loaded
 		s.Ops += keys
 	}
-	s.History = (s.Ops + keys) * historyPerOp // includes one final read per key
+	s.History = (s.Ops + keys) * historyBytesPerOp // includes one final read per key
 	sandboxes := 0
 	for _, g := range p.Target.NodeGroups() {
 		sandboxes += g.Count
 	}
-	s.Telemetry = float64(sandboxes) * length.Seconds() * telemetryPerNode
+	s.Telemetry = float64(sandboxes) * length.Seconds() * telemetryBytesPerNodePerSec
 	nodes := float64(p.Target.Nodes)
 	if p.Target.Kind == "kvserver" {
-		s.Traces = nodes * min(s.Ops*tracePerOp, maxTraces)
+		s.Traces = nodes * min(s.Ops*traceBytesPerOp, maxTraceBytes)
 	}
 	s.Data = nodes * p.Target.estimateNodeData(state, written)
 	return s
@@ -72,10 +72,10 @@ func (p *Plan) Space() Space {
 func (l Load) estimateVolume(length time.Duration) (ops, writes, written float64, guessed bool) {
 	guessed = !l.Source().Scheduled || l.NeedsMax()
 	if !l.Source().Scheduled {
-		l.Rate = min(guessedMax, float64(max(l.Clients, 1)*guessedPerClient))
+		l.Rate = min(guessedMaxOpsPerSec, float64(max(l.Clients, 1)*guessedOpsPerSecPerClient))
 	}
-	l = l.Calibrated(guessedMax)
-	l.Rate = cmp.Or(l.Rate, l.OfMax*guessedMax)
+	l = l.Calibrated(guessedMaxOpsPerSec)
+	l.Rate = cmp.Or(l.Rate, l.OfMax*guessedMaxOpsPerSec)
 	var last Slot
 	for s := l.Schedule(0); last.End < length; {
 		last = s.Next()
@@ -92,7 +92,7 @@ func (l Load) estimateVolume(length time.Duration) (ops, writes, written float64
 		}
 		ops += n
 		writes += n * share
-		written += n * share * (size + entryOverhead)
+		written += n * share * (size + entryOverheadBytes)
 	}
 	return ops, writes, written, guessed
 }
@@ -115,7 +115,7 @@ func (t Target) Segment() int64 {
 	if n, err := strconv.ParseUint(t.Config["segment_bytes"], 10, 40); err == nil {
 		return int64(n)
 	}
-	return defaultSegment / int64(t.Shards())
+	return defaultSegmentBytes / int64(t.Shards())
 }
 
 // estimateNodeData estimates the size of one node's files from the size of its state and the total size of all writes.
@@ -125,13 +125,13 @@ func (t Target) estimateNodeData(state, written float64) float64 {
 	case "zookeeper": // ZooKeeper does not purge its log
 		return preallocated + state + written
 	case "etcd": // etcd keeps five log files, and every revision up to its quota
-		return preallocated + min(written, 5*defaultSegment) + min(written, 2<<30)
+		return preallocated + min(written, 5*defaultSegmentBytes) + min(written, 2<<30)
 	}
-	return preallocated + min(written, 2*max(state, defaultSegment)) + state // assume that snapshots truncate the log
+	return preallocated + min(written, 2*max(state, defaultSegmentBytes)) + state // assume that snapshots truncate the log
 }
 
 // Total returns the whole estimate.
-func (s Space) Total() float64 { return s.History + s.Telemetry + s.Traces + s.Data + spareSpace }
+func (s Space) Total() float64 { return s.History + s.Telemetry + s.Traces + s.Data + spareBytes }
 
 // String returns the estimate with its parts.
 func (s Space) String() string {

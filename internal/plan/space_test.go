@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-func TestDiskSpaceEstimate(t *testing.T) {
+func TestDiskSpaceEstimateGrowsWithDurationRateAndPreload(t *testing.T) {
 	const mib = 1 << 20
 	for _, tt := range []struct {
-		name        string
-		change      func(*Plan)
-		least, most float64 // bounds of the expected total, in MiB
-		remedy      string
+		name           string
+		change         func(*Plan)
+		minMiB, maxMiB float64 // bounds of the expected total, in MiB
+		remedy         string
 	}{
 		{"a minute", func(*Plan) {}, 250, 400, "target.nodes"},
 		{"ten hours", func(p *Plan) { p.Phases[0].End = 10 * time.Hour }, 8e3, 16e3, "workload.load.rate"},
@@ -30,7 +30,7 @@ func TestDiskSpaceEstimate(t *testing.T) {
 		}
 		tt.change(p)
 		s := p.Space()
-		if total := s.Total() / mib; total < tt.least || total > tt.most || s.Guessed != p.Load.Closed ||
+		if total := s.Total() / mib; total < tt.minMiB || total > tt.maxMiB || s.Guessed != p.Load.Closed ||
 			!strings.Contains(s.Remedy(), tt.remedy) {
 			t.Errorf("%s: %s; %s", tt.name, s, s.Remedy())
 		}

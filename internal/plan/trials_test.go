@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestTrialSteps(t *testing.T) {
+func TestTrialIsSplitAfterTriggeredFaultOnlyWhenSkippingWaits(t *testing.T) {
 	const s = time.Second
 	p := &Plan{
 		Faults: []Fault{

@@ -10,8 +10,8 @@ type Turns struct {
 	Second bool          `json:"second,omitempty"`
 }
 
-// ownSlices returns the indexes of this load's two slices in each cycle of four.
-func (t Turns) ownSlices() [2]time.Duration {
+// ownSliceIndexes returns the indexes of this load's two slices in each cycle of four.
+func (t Turns) ownSliceIndexes() [2]time.Duration {
 	if t.Second {
 		return [2]time.Duration{1, 2}
 	}
@@ -20,7 +20,7 @@ func (t Turns) ownSlices() [2]time.Duration {
 
 // Has reports whether the time at, relative to the load's start, falls into one of the load's slices.
 func (t Turns) Has(at time.Duration) bool {
-	own := t.ownSlices()
+	own := t.ownSliceIndexes()
 	n := at / t.Slice % 4
 	return n == own[0] || n == own[1]
 }
@@ -29,14 +29,14 @@ func (t Turns) Has(at time.Duration) bool {
 // inverse of [Turns.Offered].
 func (t Turns) When(offered time.Duration) time.Duration {
 	n := offered / t.Slice
-	return (4*(n/2)+t.ownSlices()[n%2])*t.Slice + offered%t.Slice
+	return (4*(n/2)+t.ownSliceIndexes()[n%2])*t.Slice + offered%t.Slice
 }
 
 // Offered returns how much of the elapsed time since the load's start falls into the load's own slices.
 func (t Turns) Offered(at time.Duration) time.Duration {
 	at = max(at, 0)
 	sum := at / (4 * t.Slice) * 2 * t.Slice
-	for _, n := range t.ownSlices() {
+	for _, n := range t.ownSliceIndexes() {
 		sum += min(max(at%(4*t.Slice)-n*t.Slice, 0), t.Slice)
 	}
 	return sum

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTurnsConvertBetweenOfferedAndElapsedTime(t *testing.T) {
+func TestTimeSlicedLoadConvertsBetweenActiveAndElapsedTime(t *testing.T) {
 	const slice = 500 * time.Millisecond
 	for _, tt := range []struct {
 		second        bool
