@@ -49,11 +49,11 @@ func TestHealthChecksExtendStartTimeoutByLongestDependencyChain(t *testing.T) {
 		groups []Group
 		want   time.Duration
 	}{
-		{"an older plan", []Group{group("db", nil), {Name: "store"}}, 0},
+		{"plan without health schedules", []Group{group("db", nil), {Name: "store"}}, 0},
 		{"retries", []Group{db}, 90 * s},
 		{"a start period", []Group{cache}, 17 * s},
-		{"a chain", []Group{app, cache, db}, 97 * s},
-		{"no overflow", []Group{endless}, maxHealthWait},
+		{"a chain of dependent groups", []Group{app, cache, db}, 97 * s},
+		{"huge retry count is capped", []Group{endless}, maxHealthWait},
 	} {
 		if got := (Target{Groups: tt.groups}).HealthAllowance(); got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)

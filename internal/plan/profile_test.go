@@ -20,7 +20,7 @@ func TestFaultSeverityFollowsStepFlapAndTraceProfiles(t *testing.T) {
 		{"step", &Profile{Step: 4, Every: s}, "0s 0.25, 1s 0.50, 2s 0.75, 3s 1.00", 1, false},
 		{"flap", &Profile{Flap: 2 * s, Duty: 0.25}, "0s 1.00, 500ms 0.00, 2s 1.00, 2.5s 0.00, 4s 1.00", 1, true},
 		{"trace", &Profile{Trace: []Point{{s, 0.5}, {2 * s, 0.8}, {3 * s, 0}}}, "0s 0.00, 1s 0.50, 2s 0.80, 3s 0.00", 0.8, false},
-		{"trace of all or nothing", &Profile{Trace: []Point{{0, 1}, {2 * s, 0}}}, "0s 1.00, 2s 0.00", 1, true},
+		{"trace with only severities 0 and 1", &Profile{Trace: []Point{{0, 1}, {2 * s, 0}}}, "0s 1.00, 2s 0.00", 1, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var got []string

@@ -14,15 +14,15 @@ func TestDiskSpaceEstimateGrowsWithDurationRateAndPreload(t *testing.T) {
 		minMiB, maxMiB float64 // bounds of the expected total, in MiB
 		remedy         string
 	}{
-		{"a minute", func(*Plan) {}, 250, 400, "target.nodes"},
-		{"ten hours", func(p *Plan) { p.Phases[0].End = 10 * time.Hour }, 8e3, 16e3, "workload.load.rate"},
-		{"a burst", func(p *Plan) {
+		{"one-minute run", func(*Plan) {}, 250, 400, "target.nodes"},
+		{"ten-hour run", func(p *Plan) { p.Phases[0].End = 10 * time.Hour }, 8e3, 16e3, "workload.load.rate"},
+		{"burst of 100 times the rate", func(p *Plan) {
 			p.Load.Entries = []LoadEntry{{End: time.Minute, LoadChange: LoadChange{Factor: 100}}}
 		}, 1500, 3000, "workload.load.rate"},
-		{"a preload", func(p *Plan) {
+		{"a million preloaded keys", func(p *Plan) {
 			p.Load.Preload, p.Load.Keys, p.Load.ValueSize = true, 1e6, 4096
 		}, 12e3, 30e3, "workload.value"},
-		{"a closed loop", func(p *Plan) { p.Load.Closed, p.Load.Rate = true, 0 }, 230, 400, ""},
+		{"closed-loop load", func(p *Plan) { p.Load.Closed, p.Load.Rate = true, 0 }, 230, 400, ""},
 	} {
 		p := &Plan{
 			Target: Target{Kind: "kvserver", Nodes: 3}, Phases: []Phase{{End: time.Minute}},
