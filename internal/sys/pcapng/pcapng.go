@@ -19,12 +19,12 @@ const (
 	byteOrderMagic   = 0x1a2b3c4d
 	linkTypeEthernet = 1 // LINKTYPE_ETHERNET
 
-	optEnd      = 0
-	shbUserAppl = 4
-	ifName      = 2
-	ifTSResol   = 9
-	epbFlags    = 2
-	isbDrop     = 5
+	optEnd                          = 0
+	optSectionUserApplication       = 4
+	optInterfaceName                = 2
+	optInterfaceTimestampResolution = 9
+	optPacketFlags                  = 2
+	optStatisticsDropCount          = 5
 
 	nanosecondResolution = 9 // timestamps are in units of 10^-9 s
 )
@@ -60,15 +60,15 @@ func NewWriter(w io.Writer, application string, interfaces ...string) (*Writer, 
 	body := appendLE32(nil, byteOrderMagic)
 	body = appendLE16(body, 1, 0)                             // format version 1.0
 	body = binary.LittleEndian.AppendUint64(body, ^uint64(0)) // section length: unknown
-	body = appendOption(body, shbUserAppl, []byte(application))
+	body = appendOption(body, optSectionUserApplication, []byte(application))
 	if err := pw.writeBlock(sectionHeaderBlock, appendOption(body, optEnd, nil)); err != nil {
 		return nil, err
 	}
 	for _, name := range interfaces {
 		body := appendLE16(nil, linkTypeEthernet, 0)
 		body = appendLE32(body, 0) // snap length: unlimited
-		body = appendOption(body, ifName, []byte(name))
-		body = appendOption(body, ifTSResol, []byte{nanosecondResolution})
+		body = appendOption(body, optInterfaceName, []byte(name))
+		body = appendOption(body, optInterfaceTimestampResolution, []byte{nanosecondResolution})
 		if err := pw.writeBlock(interfaceBlock, appendOption(body, optEnd, nil)); err != nil {
 			return nil, err
 		}
@@ -85,7 +85,7 @@ func (w *Writer) Write(p Packet) error {
 	body := appendLE32(w.buf[:0], uint32(p.Interface), uint32(at>>32), uint32(at), uint32(len(p.Data)),
 		uint32(p.Length))
 	body = padTo32Bits(append(body, p.Data...))
-	body = appendOption(body, epbFlags, appendLE32(nil, uint32(p.Direction)))
+	body = appendOption(body, optPacketFlags, appendLE32(nil, uint32(p.Direction)))
 	w.buf = appendOption(body, optEnd, nil)
 	return w.writeBlock(packetBlock, w.buf)
 }
@@ -93,7 +93,7 @@ func (w *Writer) Write(p Packet) error {
 // Drops records the number of frames that an interface's capture missed.
 func (w *Writer) Drops(i int, at time.Duration, n uint64) error {
 	body := appendLE32(nil, uint32(i), uint32(uint64(at)>>32), uint32(at))
-	body = appendOption(body, isbDrop, binary.LittleEndian.AppendUint64(nil, n))
+	body = appendOption(body, optStatisticsDropCount, binary.LittleEndian.AppendUint64(nil, n))
 	return w.writeBlock(statisticsBlock, appendOption(body, optEnd, nil))
 }
 

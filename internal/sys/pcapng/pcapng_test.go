@@ -25,7 +25,7 @@ func splitBlocks(t *testing.T, b []byte) (kinds []uint32, bodies [][]byte) {
 	return kinds, bodies
 }
 
-func TestWriterProducesValidBlocks(t *testing.T) {
+func TestWriterProducesValidPcapngBlocks(t *testing.T) {
 	var file bytes.Buffer
 	w, err := NewWriter(&file, "test", "n1", "n2")
 	if err != nil {
@@ -60,7 +60,7 @@ func TestWriterProducesValidBlocks(t *testing.T) {
 		t.Errorf("packet: interface %d at %v, %d of %d bytes", le.Uint32(second), stamp, le.Uint32(second[12:]),
 			le.Uint32(second[16:]))
 	}
-	if flags := second[20+64:]; le.Uint16(flags) != epbFlags || le.Uint32(flags[4:]) != uint32(Out) {
+	if flags := second[20+64:]; le.Uint16(flags) != optPacketFlags || le.Uint32(flags[4:]) != uint32(Out) {
 		t.Errorf("flags %x", flags)
 	}
 }
