@@ -24,7 +24,7 @@ type Options struct {
 
 // A Sampler records the stacks of the host's threads. Only one goroutine may call its Read method.
 type Sampler struct {
-	rings       []*ring
+	rings       []*ringBuffer
 	eventFDs    []int
 	onCPUEvents map[uint64]bool // identifiers of the events that sample running threads
 }
@@ -42,27 +42,27 @@ func Open(o Options) (_ *Sampler, err error) {
 	if err != nil {
 		return nil, err
 	}
-	run := softwareEventAttr(unix.PERF_COUNT_SW_CPU_CLOCK, o)
-	run.Sample = uint64(1e9 / o.Hz)
-	leave := softwareEventAttr(unix.PERF_COUNT_SW_CONTEXT_SWITCHES, o)
-	leave.Sample = uint64(o.Leaves)
-	leave.Bits |= unix.PerfBitFreq
+	onCPUAttr := softwareEventAttr(unix.PERF_COUNT_SW_CPU_CLOCK, o)
+	onCPUAttr.Sample = uint64(1e9 / o.Hz)
+	switchAttr := softwareEventAttr(unix.PERF_COUNT_SW_CONTEXT_SWITCHES, o)
+	switchAttr.Sample = uint64(o.Leaves)
+	switchAttr.Bits |= unix.PerfBitFreq
 	for _, cpu := range cpus {
-		fd, id, err := s.openEvent(&run, cpu)
+		fd, id, err := s.openEvent(&onCPUAttr, cpu)
 		if err != nil {
 			return nil, err
 		}
 		s.onCPUEvents[id] = true
-		r, err := newRing(fd, o.Ring)
+		r, err := newRingBuffer(fd, o.Ring)
 		if err != nil {
 			return nil, err
 		}
 		s.rings = append(s.rings, r)
-		other, _, err := s.openEvent(&leave, cpu)
+		switchFD, _, err := s.openEvent(&switchAttr, cpu)
 		if err != nil {
 			return nil, err
 		}
-		if err := unix.IoctlSetInt(other, unix.PERF_EVENT_IOC_SET_OUTPUT, fd); err != nil {
+		if err := unix.IoctlSetInt(switchFD, unix.PERF_EVENT_IOC_SET_OUTPUT, fd); err != nil {
 			return nil, fmt.Errorf("share a perf buffer: %w", err)
 		}
 	}
@@ -162,23 +162,23 @@ func (s *Sampler) Close() error {
 	return errors.Join(errs...)
 }
 
-// A ring is the buffer that the kernel writes a CPU's records to.
-type ring struct {
+// A ringBuffer is the buffer that the kernel writes a CPU's records to.
+type ringBuffer struct {
 	mem, data []byte
 	page      *unix.PerfEventMmapPage
 	scratch   []byte // reassembles a record that wraps around the end of the buffer
 }
 
-func newRing(fd, size int) (*ring, error) {
+func newRingBuffer(fd, size int) (*ringBuffer, error) {
 	page := os.Getpagesize()
 	mem, err := unix.Mmap(fd, 0, page+size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
 		return nil, fmt.Errorf("map perf buffer of %d bytes: %w", size, err)
 	}
-	return &ring{mem: mem, data: mem[page:], page: (*unix.PerfEventMmapPage)(unsafe.Pointer(&mem[0]))}, nil
+	return &ringBuffer{mem: mem, data: mem[page:], page: (*unix.PerfEventMmapPage)(unsafe.Pointer(&mem[0]))}, nil
 }
 
-func (r *ring) read(f func([]byte)) {
+func (r *ringBuffer) read(f func([]byte)) {
 	head := atomic.LoadUint64(&r.page.Data_head)
 	tail := r.page.Data_tail
 	size := uint64(len(r.data))
