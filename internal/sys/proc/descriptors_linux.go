@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// cacheDivisor limits all [Reader]s together to an eighth of the process's open file limit.
-const cacheDivisor = 8
+// fileCacheDivisor limits all [Reader]s together to an eighth of the process's open file limit.
+const fileCacheDivisor = 8
 
 // numCachedFiles counts the files that all [Reader]s keep open.
 var numCachedFiles atomic.Int64
@@ -20,15 +20,15 @@ func FileLimit() int {
 }
 
 // CachedFiles returns how many files all [Reader]s together may keep open, given the limit of open files.
-func CachedFiles(limit int) int { return limit / cacheDivisor }
+func CachedFiles(limit int) int { return limit / fileCacheDivisor }
 
 // FileLimitFor returns an open file limit that allows for the given number of files, in addition to the [CachedFiles]
 // that the [Reader]s keep open.
-func FileLimitFor(files int) int { return files + (files+cacheDivisor-2)/(cacheDivisor-1) }
+func FileLimitFor(files int) int { return files + (files+fileCacheDivisor-2)/(fileCacheDivisor-1) }
 
 // tryReserveCachedFile increments numCachedFiles and returns true, unless the [Reader]s already keep the maximum number
 // of files open.
-func admitToCache() bool {
+func tryReserveCachedFile() bool {
 	if numCachedFiles.Add(1) > int64(CachedFiles(FileLimit())) {
 		numCachedFiles.Add(-1)
 		return false

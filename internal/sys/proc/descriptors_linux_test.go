@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestReadersShareABudgetOfOpenFiles(t *testing.T) {
+func TestAllReadersTogetherKeepALimitedNumberOfFilesOpen(t *testing.T) {
 	var original syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &original); err != nil {
 		t.Fatal(err)

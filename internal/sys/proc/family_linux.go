@@ -14,7 +14,7 @@ const rescanInterval = 2 * time.Second
 type Family struct {
 	mu            sync.Mutex
 	lastScan      time.Time
-	members       map[int]time.Duration // each descendant's CPU time at the last reading, by pid
+	cpuTimeByPID  map[int]time.Duration // each descendant's CPU time at the last reading, by pid
 	exitedCPUTime time.Duration         // total CPU time of the descendants that have exited
 }
 
@@ -24,23 +24,23 @@ func (f *Family) CPUTime(root int) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.lastScan) >= rescanInterval {
-		f.scan(root)
+		f.scanDescendants(root)
 	}
 	sum := f.exitedCPUTime
-	for pid, last := range f.members {
+	for pid, last := range f.cpuTimeByPID {
 		if used, err := CPUTime(pid); err == nil && used >= last {
-			f.members[pid] = used
-			sum += f.members[pid]
+			f.cpuTimeByPID[pid] = used
+			sum += f.cpuTimeByPID[pid]
 			continue
 		}
 		f.exitedCPUTime += last
 		sum += last
-		delete(f.members, pid)
+		delete(f.cpuTimeByPID, pid)
 	}
 	return sum
 }
 
-func (f *Family) scan(root int) {
+func (f *Family) scanDescendants(root int) {
 	f.lastScan = time.Now()
 	entries, _ := os.ReadDir("/proc") // on error, new descendants are not found and count as unrelated programs
 	children := map[int][]int{}
@@ -51,12 +51,12 @@ func (f *Family) scan(root int) {
 			}
 		}
 	}
-	if f.members == nil {
-		f.members = map[int]time.Duration{}
+	if f.cpuTimeByPID == nil {
+		f.cpuTimeByPID = map[int]time.Duration{}
 	}
 	for next := children[root]; len(next) > 0; next = next[1:] {
-		if _, known := f.members[next[0]]; !known {
-			f.members[next[0]] = 0
+		if _, known := f.cpuTimeByPID[next[0]]; !known {
+			f.cpuTimeByPID[next[0]] = 0
 		}
 		next = append(next, children[next[0]]...)
 		delete(children, next[0])

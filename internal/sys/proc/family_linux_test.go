@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestFamilyCountsCPUTimeOfGrandchildrenAfterTheyExit(t *testing.T) {
+func TestDescendantCPUTimeIncludesGrandchildrenThatExited(t *testing.T) {
 	// The subshell burns CPU, prints a line, and waits until its input is closed.
 	cmd := exec.Command("sh", "-c", `(i=0; while [ $i -lt 50000 ]; do i=$((i+1)); done; echo; read x); true`)
 	in, _ := cmd.StdinPipe() // StdinPipe and StdoutPipe fail only if called after Start

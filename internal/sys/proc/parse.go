@@ -186,7 +186,7 @@ func ParseStatus(b []byte) (Status, error) {
 			s.Name = value
 		case "State":
 			if value == "" {
-				p.fail(fmt.Errorf("empty State"))
+				p.recordError(fmt.Errorf("empty State"))
 				return
 			}
 			s.State = value[0]
@@ -223,7 +223,7 @@ func ParseStatus(b []byte) (Status, error) {
 		case "VmRSS":
 			kb := p.uint(strings.TrimSuffix(value, " kB"))
 			if kb > math.MaxUint64>>10 {
-				p.fail(fmt.Errorf("VmRSS %s is out of range", value))
+				p.recordError(fmt.Errorf("VmRSS %s is out of range", value))
 			}
 			s.RSSBytes = kb << 10
 		case "voluntary_ctxt_switches":
@@ -251,7 +251,7 @@ func ParseMemInfo(b []byte) (MemInfo, error) {
 		}
 		kb := p.uint(strings.TrimSuffix(value, " kB"))
 		if kb > math.MaxUint64>>10 {
-			p.fail(fmt.Errorf("%s %s is out of range", key, value))
+			p.recordError(fmt.Errorf("%s %s is out of range", key, value))
 		}
 		*to = kb << 10
 	})
@@ -375,10 +375,10 @@ func ParsePressure(b []byte) (Pressure, error) {
 	err := forEachKeyValue(b, " ", func(key, value string, p *numberParser) {
 		switch key {
 		case "some":
-			s.Some = p.stall(value)
+			s.Some = p.parseStall(value)
 			seen = true
 		case "full":
-			s.Full = p.stall(value)
+			s.Full = p.parseStall(value)
 		}
 	})
 	if err == nil && !seen {
@@ -414,7 +414,7 @@ func forEachKeyValue(b []byte, sep string, f func(key, value string, p *numberPa
 // A numberParser parses numbers and remembers the first error.
 type numberParser struct{ err error }
 
-func (p *numberParser) fail(err error) {
+func (p *numberParser) recordError(err error) {
 	if p.err == nil {
 		p.err = err
 	}
@@ -423,7 +423,7 @@ func (p *numberParser) fail(err error) {
 func (p *numberParser) uint(s string) uint64 {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
-		p.fail(err)
+		p.recordError(err)
 	}
 	return n
 }
@@ -431,7 +431,7 @@ func (p *numberParser) uint(s string) uint64 {
 func (p *numberParser) int(s string) int64 {
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil {
-		p.fail(err)
+		p.recordError(err)
 	}
 	return n
 }
@@ -439,7 +439,7 @@ func (p *numberParser) int(s string) int64 {
 func (p *numberParser) hex(s string) uint64 {
 	n, err := strconv.ParseUint(s, 16, 64)
 	if err != nil {
-		p.fail(err)
+		p.recordError(err)
 	}
 	return n
 }
@@ -447,9 +447,9 @@ func (p *numberParser) hex(s string) uint64 {
 func (p *numberParser) float(s string) float64 {
 	f, err := strconv.ParseFloat(s, 64)
 	if err != nil {
-		p.fail(err)
+		p.recordError(err)
 	} else if math.IsNaN(f) || f < 0 {
-		p.fail(fmt.Errorf("%q is not a share", s))
+		p.recordError(fmt.Errorf("%q is not a share", s))
 	}
 	return f
 }
@@ -459,7 +459,7 @@ func (p *numberParser) float(s string) float64 {
 func (p *numberParser) duration(s string, unit time.Duration) time.Duration {
 	n := p.uint(s)
 	if n > uint64(math.MaxInt64/unit) {
-		p.fail(fmt.Errorf("%s is out of range", s))
+		p.recordError(fmt.Errorf("%s is out of range", s))
 		return 0
 	}
 	return time.Duration(n) * unit
@@ -478,7 +478,7 @@ func (p *numberParser) ints(s string) []int {
 
 func (p *numberParser) fourInts(s string) (is [4]int) {
 	if copy(is[:], p.ints(s)) != 4 {
-		p.fail(fmt.Errorf("%q is not four numbers", s))
+		p.recordError(fmt.Errorf("%q is not four numbers", s))
 	}
 	return is
 }
@@ -490,7 +490,7 @@ func (p *numberParser) cpuTimes(s string) (c CPU) {
 		&c.GuestNice,
 	}
 	if len(f) < 4 {
-		p.fail(fmt.Errorf("%d times", len(f)))
+		p.recordError(fmt.Errorf("%d times", len(f)))
 	}
 	for i := range min(len(f), len(to)) {
 		*to[i] = p.ticks(f[i])
@@ -498,11 +498,11 @@ func (p *numberParser) cpuTimes(s string) (c CPU) {
 	return c
 }
 
-func (p *numberParser) stall(s string) (st Stall) {
+func (p *numberParser) parseStall(s string) (st Stall) {
 	for _, f := range strings.Fields(s) {
 		key, value, ok := strings.Cut(f, "=")
 		if !ok {
-			p.fail(fmt.Errorf("%q has no =", f))
+			p.recordError(fmt.Errorf("%q has no =", f))
 		}
 		switch key {
 		case "avg10":

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestParseStat(t *testing.T) {
+func TestParseStatReadsProcPIDStat(t *testing.T) {
 	for _, tt := range []struct {
 		name, in string
 		want     Stat
@@ -52,7 +52,7 @@ func TestParseStat(t *testing.T) {
 	}
 }
 
-func TestParseStatus(t *testing.T) {
+func TestParseStatusReadsProcPIDStatus(t *testing.T) {
 	in := "Name:\tsome name\nUmask:\t0022\nState:\tS (sleeping)\nTgid:\t77\nNgid:\t0\nPid:\t77\nPPid:\t1\nTracerPid:\t0\n" +
 		"Uid:\t1000\t1001\t1002\t1003\nGid:\t5\t6\t7\t8\nFDSize:\t64\nGroups:\t4 24 27 \nNStgid:\t77\t1\nNSpid:\t77\t12\t1\n" +
 		"VmRSS:\t    2048 kB\nSigPnd:\t0000000000000100\nShdPnd:\t0000000000000001\nCapInh:\t0000000000000000\n" +
@@ -75,7 +75,7 @@ func TestParseStatus(t *testing.T) {
 	}
 }
 
-func TestParseIO(t *testing.T) {
+func TestParseIOReadsProcPIDIOCounters(t *testing.T) {
 	got, err := ParseIO([]byte("rchar: 1\nwchar: 2\nsyscr: 3\nsyscw: 4\nread_bytes: 5\nwrite_bytes: 6\ncancelled_write_bytes: 7\nnew_field: 8\n"))
 	if want := (IO{1, 2, 3, 4, 5, 6, 7}); got != want || err != nil {
 		t.Errorf("ParseIO = %+v, %v; want %+v", got, err, want)
@@ -97,7 +97,7 @@ func TestParseSchedStat(t *testing.T) {
 	}
 }
 
-func TestParseHost(t *testing.T) {
+func TestParseHostReadsCPUTimesFromProcStat(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		name, in string
@@ -129,7 +129,7 @@ func TestParseHost(t *testing.T) {
 	}
 }
 
-func TestParsePressure(t *testing.T) {
+func TestParsePressureReadsPSIFile(t *testing.T) {
 	for _, tt := range []struct {
 		name, in string
 		want     Pressure
@@ -216,7 +216,7 @@ func FuzzHost(f *testing.F) {
 	})
 }
 
-func TestParseClockOffset(t *testing.T) {
+func TestParseClockOffsetReadsTimeNamespaceOffset(t *testing.T) {
 	for _, tt := range []struct {
 		text string
 		want time.Duration
@@ -236,7 +236,7 @@ func TestParseClockOffset(t *testing.T) {
 	}
 }
 
-func TestStolenIsAShareOfDemandedCPUTime(t *testing.T) {
+func TestStealFractionIsRelativeToBusyPlusStealTime(t *testing.T) {
 	for _, tt := range []struct {
 		cpu  CPU
 		want float64

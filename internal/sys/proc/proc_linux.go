@@ -15,10 +15,10 @@ import (
 )
 
 func parseFile[T any](parse func([]byte) (T, error), path string) (T, error) {
-	return parseWith(nil, parse, path)
+	return readAndParse(nil, parse, path)
 }
 
-func parseWith[T any](r *Reader, parse func([]byte) (T, error), path string) (T, error) {
+func readAndParse[T any](r *Reader, parse func([]byte) (T, error), path string) (T, error) {
 	b, err := r.Read(path)
 	if err != nil {
 		var none T
@@ -173,7 +173,7 @@ func Children(pid int) ([]int, error) {
 		b, err := os.ReadFile(pidPath(pid, "task/"+t.Name()+"/children"))
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
 			if _, err := os.Stat(pidPath(pid, "task/"+t.Name())); err == nil {
-				return childrenByParent(pid) // the kernel was built without CONFIG_PROC_CHILDREN
+				return findChildrenByScanningProc(pid) // the kernel was built without CONFIG_PROC_CHILDREN
 			}
 			continue // the thread ended
 		}
@@ -192,8 +192,8 @@ func Children(pid int) ([]int, error) {
 	return pids, nil
 }
 
-// childrenByParent finds the children of pid by reading the parent pid of every process.
-func childrenByParent(pid int) ([]int, error) {
+// findChildrenByScanningProc finds the children of pid by reading the parent pid of every process.
+func findChildrenByScanningProc(pid int) ([]int, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
 		return nil, err
@@ -237,7 +237,7 @@ func (p *Pidfd) PID() int { return p.pid }
 
 // Signal sends a signal to the process. The error matches [os.ErrNotExist] if the process has exited.
 func (p *Pidfd) Signal(sig syscall.Signal) error {
-	return p.control(func(fd int) error {
+	return p.withFD(func(fd int) error {
 		if err := unix.PidfdSendSignal(fd, sig, nil, 0); err != nil {
 			return fmt.Errorf("signal %d: %w", p.pid, wrapESRCH(err))
 		}
@@ -248,7 +248,7 @@ func (p *Pidfd) Signal(sig syscall.Signal) error {
 // Ended reports whether the process has exited. A zombie counts as exited.
 func (p *Pidfd) Ended() bool {
 	ended := false
-	_ = p.control(func(fd int) error { ended = isReadable(fd); return nil })
+	_ = p.withFD(func(fd int) error { ended = isReadable(fd); return nil })
 	return ended
 }
 
@@ -281,7 +281,7 @@ func (p *Pidfd) Wait(ctx context.Context) error {
 // Close closes the pidfd.
 func (p *Pidfd) Close() error { return p.f.Close() }
 
-func (p *Pidfd) control(f func(fd int) error) error {
+func (p *Pidfd) withFD(f func(fd int) error) error {
 	c, err := p.f.SyscallConn()
 	if err != nil {
 		return err

@@ -53,7 +53,7 @@ func helperCommand(t *testing.T, mode string) *exec.Cmd {
 	return cmd
 }
 
-func TestReadersOnThisProcess(t *testing.T) {
+func TestProcFilesOfThisProcessAreReadAndParsed(t *testing.T) {
 	pid := os.Getpid()
 	s, err := ReadStat(pid)
 	if err != nil || s.PID != pid || s.PPID != os.Getppid() || s.Start == 0 {
@@ -87,7 +87,7 @@ func TestPidfdSignalsProcessAndWaitsForExit(t *testing.T) {
 	if kids, err := Children(os.Getpid()); err != nil || !slices.Contains(kids, cmd.Process.Pid) {
 		t.Errorf("Children = %v, %v; want %d among them", kids, err, cmd.Process.Pid)
 	}
-	if kids, err := childrenByParent(os.Getpid()); err != nil || !slices.Contains(kids, cmd.Process.Pid) {
+	if kids, err := findChildrenByScanningProc(os.Getpid()); err != nil || !slices.Contains(kids, cmd.Process.Pid) {
 		t.Errorf("childrenByParent = %v, %v; want %d among them", kids, err, cmd.Process.Pid)
 	}
 	p, err := Open(cmd.Process.Pid)
@@ -117,7 +117,7 @@ func TestPidfdSignalsProcessAndWaitsForExit(t *testing.T) {
 	}
 }
 
-func TestDropRemovesAllPrivileges(t *testing.T) {
+func TestProgramExecutedAfterDroppingPrivilegesHasNoCapabilities(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct{ what, want string }{
 		{"drop", "[54321 54321 54321 54321] [54321 54321 54321 54321] [] 0 0 0 0 0 true <nil>"},

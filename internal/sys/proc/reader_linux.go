@@ -53,7 +53,7 @@ func (r *Reader) Read(path string) ([]byte, error) {
 		r.evict(path)
 	}
 	if time.Since(r.lastSweep) >= sweepInterval {
-		r.sweep()
+		r.closeIdleFiles()
 	}
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err == unix.EMFILE && len(r.openFiles) > 0 {
@@ -68,7 +68,7 @@ func (r *Reader) Read(path string) ([]byte, error) {
 		unix.Close(fd)
 		return nil, &os.PathError{Op: "read", Path: path, Err: err}
 	}
-	if len(r.openFiles) < maxFilesPerReader && admitToCache() {
+	if len(r.openFiles) < maxFilesPerReader && tryReserveCachedFile() {
 		r.openFiles[path] = &openFile{fd, true}
 	} else {
 		unix.Close(fd)
@@ -84,7 +84,7 @@ func (r *Reader) evict(path string) {
 }
 
 // closeIdleFiles closes the files that were not read since its last call, such as those of threads that have exited.
-func (r *Reader) sweep() {
+func (r *Reader) closeIdleFiles() {
 	r.lastSweep = time.Now()
 	for path, f := range r.openFiles {
 		if !f.recentlyRead {
@@ -128,16 +128,16 @@ func pread(fd int, b []byte, offset int) (int, error) {
 }
 
 // Stat is like [ReadStat], but keeps the file open.
-func (r *Reader) Stat(pid int) (Stat, error) { return parseWith(r, ParseStat, pidPath(pid, "stat")) }
+func (r *Reader) Stat(pid int) (Stat, error) { return readAndParse(r, ParseStat, pidPath(pid, "stat")) }
 
 // State returns the state of a process's first thread, as in [Stat]. That thread stops and continues with the others,
 // and its file is cheaper to read.
 func (r *Reader) State(pid int) (byte, error) {
-	return parseWith(r, parseState, pidPath(pid, "task/"+pidString(pid)+"/stat"))
+	return readAndParse(r, parseState, pidPath(pid, "task/"+pidString(pid)+"/stat"))
 }
 
 // IO is like [ReadIO], but keeps the file open.
-func (r *Reader) IO(pid int) (IO, error) { return parseWith(r, ParseIO, pidPath(pid, "io")) }
+func (r *Reader) IO(pid int) (IO, error) { return readAndParse(r, ParseIO, pidPath(pid, "io")) }
 
 // Close closes all files.
 func (r *Reader) Close() {

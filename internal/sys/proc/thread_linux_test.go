@@ -10,7 +10,7 @@ import (
 )
 
 // The precision of a target's timers must not depend on which thread started the target.
-func TestUsualSlackGivesChildTheDefaultTimerSlack(t *testing.T) {
+func TestChildProcessGetsDefaultTimerSlackAfterReset(t *testing.T) {
 	var got string
 	OnSpareThread(func() {
 		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(5*time.Millisecond), 0, 0, 0)
