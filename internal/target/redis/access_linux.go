@@ -21,7 +21,7 @@ var loginDirectivePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?im)^\s*(requirepass|user|aclfile)\s`)
 })
 
-// listenLines returns the configuration lines for the port of a server or a Sentinel. If TLS is enabled, the
+// listenDirectives returns the configuration lines for the port of a server or a Sentinel. If TLS is enabled, the
 // connections between nodes use TLS too.
 func listenLines(a *access.Access, port int) string {
 	if !a.HasTLS() {
@@ -31,8 +31,8 @@ func listenLines(a *access.Access, port int) string {
 		"tls-replication yes\ntls-cluster yes", port, kind.CAFile, kind.CertFile, kind.KeyFile)
 }
 
-// loginLines returns the configuration lines that make replicas use the login. They also make the server require the
-// login, unless conf defines its own logins.
+// loginDirectives returns the configuration lines that make replicas authenticate with the credentials l. The lines
+// also make the server require those credentials, unless conf defines its own.
 func loginLines(l access.Login, conf string) string {
 	password := cmp.Or(l.Password, l.Token)
 	lines := []string{"masterauth " + quote(password)}
@@ -44,7 +44,7 @@ func loginLines(l access.Login, conf string) string {
 	case l.User == "" || l.User == "default":
 		lines = append(lines, "requirepass "+quote(password))
 	default:
-		// the default user keeps its permissions, to replay the append-only file
+		// The default user is disabled but keeps its permissions, which are needed to replay the append-only file.
 		lines = append(lines, "user default off ~* &* +@all",
 			fmt.Sprintf("user %s on #%x ~* &* +@all", quote(l.User), sha256.Sum256([]byte(password))))
 	}
@@ -56,8 +56,8 @@ func quote(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace(text) + `"`
 }
 
-// Admit implements [cluster.Guarded]. It does not log in, because a NOAUTH reply to a ping also shows that the server
-// is alive.
+// Admit implements [cluster.Guarded]. It performs the TLS handshake, if any. It does not log in, because a NOAUTH reply
+// to a ping also shows that the server is alive.
 func (*Server) Admit(ctx context.Context, n *cluster.Node, conn net.Conn) (net.Conn, error) {
 	return n.Access().Secure(ctx, conn)
 }

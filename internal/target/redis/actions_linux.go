@@ -74,7 +74,7 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 	}
 	for _, p := range leader.Peers() {
 		from := to
-		if p == to { // a Sentinel ignores its own messages
+		if p == to { // A Sentinel ignores its own messages, so name another node as the sender.
 			from = leader
 		}
 		hello := fmt.Sprintf("%s,%d,%s,%d,%s,%s,%s,%[4]d",
@@ -151,7 +151,7 @@ func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, er
 	for _, one := range r[0].List {
 		names = append(names, nodeAt(n.Replicas(), fieldMap(one)["ip"]))
 	}
-	for _, p := range n.Peers() { // after a reset, a Sentinel lists no peers for up to 2 s
+	for _, p := range n.Peers() { // After a reset, a Sentinel lists no peers for up to 2 s.
 		if err == nil && p.Membership() == cluster.Member && p.Running() && !slices.Contains(names, p.Name()) {
 			err = fmt.Errorf("the Sentinel of %s has not discovered %s", n.Name(), p.Name())
 		}
@@ -159,7 +159,8 @@ func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, er
 	return names, err
 }
 
-// maintenanceOps maps each maintenance operation to its command, and to the fields of INFO persistence that track it.
+// maintenanceOps maps each maintenance operation to its command, and to the fields of INFO persistence that hold its
+// count, whether it is running, and its latest status.
 var maintenanceOps = map[cluster.Maintenance]struct {
 	command               []string
 	count, active, status string
@@ -178,8 +179,8 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maint
 	return err
 }
 
-// Marker implements [cluster.Maintained]. Redis counts an operation when it begins, so Marker returns an error if the
-// operation is still running or has failed.
+// Marker implements [cluster.Maintained]. It returns how often the operation op has run. Redis counts an operation when
+// it begins, so Marker returns an error if the operation is still running or has failed.
 func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
 	f, err := t.info(ctx, n, "persistence")
 	if err != nil {

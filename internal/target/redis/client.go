@@ -57,14 +57,20 @@ type caller struct {
 	sentinelPort string // "" if there are no Sentinels
 	waitReplicas string // the number of replicas that a write waits for; "" to send no WAIT
 	waitTimeout  time.Duration
-	nodes        []string // all nodes' addresses; with replicaReads, the first is read from next
-	replicaReads bool     // whether reads go to replicas
+	// nodeAddrs holds the addresses of all nodes. If replicaReads is set, the next read tries the first address.
+	nodes        []string
+	replicaReads bool // whether reads go to replicas
 
-	anyEndpoint bool   // true if the workload's "endpoints" is not "leader"
-	primary     string // the primary's address from the last redirect; "" if unknown or if it has failed since
+	anyEndpoint bool // true if the workload's "endpoints" is not "leader"
+	// primary is the primary's address according to the latest redirect. It is "" if the primary is unknown or an
+	// operation on it has failed since.
+	primary string
 
-	layout     plan.Slots     // nil unless the servers are a Redis Cluster; see [OptionSlots]
-	movedSlots map[int]string // the address of each slot that a MOVED reply has redirected
+	// slotRanges holds the slot range of each shard. It is nil unless the servers are a Redis Cluster; see
+	// [OptionSlots].
+	layout plan.Slots
+	// movedSlots maps each slot that a MOVED reply has redirected to the address of its new owner.
+	movedSlots map[int]string
 }
 
 func newCaller(to workload.Cluster) (client.Caller, error) {
@@ -99,7 +105,8 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	return c.conns.Open(ctx, addr, deadline)
 }
 
-// Spreads implements [client.Spreader].
+// Spreads implements [client.Spreader]. It reports whether req is a read from a replica, or has a key whose slot has
+// moved.
 func (c *caller) Spreads(req history.Request) bool {
 	return (c.replicaReads && req.Kind == history.Get) || c.movedTo(req.Key) != ""
 }
@@ -165,7 +172,8 @@ func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req 
 	return c.exchange(ctx, addr, deadline, req, false)
 }
 
-// exchange is like send. If asking is true, it first sends ASKING, as the target of an ASK redirect requires.
+// sendWithAsking is like send. If asking is true, it first sends the ASKING command, as the target of an ASK redirect
+// requires.
 func (c *caller) exchange(
 	ctx context.Context, addr string, deadline time.Time, req history.Request, asking bool,
 ) client.Attempt {
@@ -204,7 +212,7 @@ func (*caller) Supports(kind history.Kind) bool {
 	return kind == catalog.Publish || kind == catalog.Consume || catalog.IsLease(kind) || kind.In(catalog.Queue)
 }
 
-// encode appends an operation's command.
+// encode appends the Redis command for an operation to b.
 func (c *caller) encode(b []byte, req history.Request) []byte {
 	switch {
 	case req.Kind.KeyValue():
@@ -228,7 +236,7 @@ func decode(req history.Request, r resp.Reply) (history.Reply, error) {
 	return rep, nil
 }
 
-// decodePayload returns the reply to an operation of a queue, a lease or a stream.
+// decodePayload converts the Redis reply to a queue, lease or stream operation to a history reply.
 func decodePayload(req history.Request, r resp.Reply) (history.Reply, error) {
 	if req.Kind.In(catalog.Queue) {
 		return queueReply(req, r)
@@ -259,7 +267,7 @@ func (c *caller) failedAttempt(
 	ctx context.Context, addr string, deadline time.Time, req history.Request, r resp.Reply, err error,
 ) client.Attempt {
 	a := client.Attempt{Err: err}
-	if r.Kind != '-' { // the connection is out of sync, so later replies would be mismatched too
+	if r.Kind != '-' { // The connection is out of sync, so later replies would be mismatched too.
 		c.conns.Drop(addr)
 		a.Result = client.Maybe
 		return a
@@ -326,7 +334,7 @@ func (c *caller) askSentinel(ctx context.Context, addr string, deadline time.Tim
 	var r resp.Reply
 	_, err = c.sentinels.Ask(ctx, at, deadline,
 		resp.AppendCommand(nil, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName), resp.Into(&r))
-	c.sentinels.Drop(at) // Sentinels are rarely queried, so the connection is not kept
+	c.sentinels.Drop(at) // Sentinels are rarely queried, so the connection is not kept.
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("query Sentinel for the primary: %w", err)

@@ -22,7 +22,7 @@ const OptionSlots = "slots"
 
 // slotsOf returns the slot ranges in the client options, or nil if the servers are not a Redis Cluster.
 func slotsOf(to workload.Cluster) (s plan.Slots) {
-	// the option is either absent or valid JSON from Slots.String
+	// The option is either absent or valid JSON from Slots.String, so the error can be ignored.
 	_ = json.Unmarshal([]byte(to.Options[OptionSlots]), &s)
 	return s
 }
@@ -30,7 +30,7 @@ func slotsOf(to workload.Cluster) (s plan.Slots) {
 // ShardOf implements [client.Sharder].
 func (c *caller) ShardOf(key string, _ int) int { return c.layout.Shard(slots.Of(key)) }
 
-// movedTo returns the node to which a key's slot has moved, or "".
+// movedSlotAddr returns the address of the node to which a key's slot has moved, or "" if the slot has not moved.
 func (c *caller) movedTo(key string) string {
 	if len(c.movedSlots) == 0 {
 		return ""
@@ -38,7 +38,7 @@ func (c *caller) movedTo(key string) string {
 	return c.movedSlots[slots.Of(key)]
 }
 
-// callCluster sends an operation to the owner of its slot, and follows ASK.
+// callCluster sends an operation to the node that owns its key's slot, and follows an ASK redirect.
 func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	slot := slots.Of(req.Key)
 	if to := c.movedSlots[slot]; to != "" {
@@ -53,11 +53,11 @@ func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Tim
 		delete(c.movedSlots, slot)
 	case a.Result == client.Moved:
 		c.movedSlots[slot] = a.To
-	default: // an ASK redirect: the slot is migrating, and it applies only to this key
+	default: // This is an ASK redirect: the slot is migrating, and the redirect applies only to this key.
 		to := a.To
 		a = c.exchange(ctx, to, deadline, req, true)
 		a.From = to
-		a.Broken = false // addr did respond, so it must not be marked as broken
+		a.Broken = false // The node at addr did respond, so it must not be marked as broken.
 		if a.Result == client.Moved {
 			a.Result = client.Never
 		}
@@ -66,7 +66,7 @@ func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Tim
 }
 
 // redirectEndpoint returns the endpoint that a redirect names, or "" if there is none. The redirect may use a host
-// name. If its host is empty, it refers to the node that sent it, which is from.
+// name. An empty host means the node that sent the redirect, whose address is from.
 func (c *caller) redirectEndpoint(named, from string) string {
 	host, _, err := net.SplitHostPort(named)
 	if err == nil && host == "" {

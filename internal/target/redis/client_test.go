@@ -22,7 +22,8 @@ type fakeServer struct {
 
 	mu            sync.Mutex
 	requestCounts map[string]int
-	refuseAfter   int // a command is rejected after this many requests; 0 means never
+	// refuseAfter is the number of requests after which a command is rejected. Zero means that it is never rejected.
+	refuseAfter int
 }
 
 func newFakeServer(t *testing.T, answers map[string]string) *fakeServer {
@@ -52,7 +53,7 @@ func (f *fakeServer) serve(conn net.Conn) {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
 	for {
-		r, err := resp.Read(in) // a command is an array of strings, so the reply parser can read it
+		r, err := resp.Read(in) // A command is an array of strings, so the reply parser can read it.
 		if err != nil || len(r.List) == 0 {
 			return
 		}
@@ -141,7 +142,7 @@ func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
 		{"-WRONGTYPE Operation against a key holding the wrong kind of value", history.Fail, false},
 		{"-NOAUTH Authentication required.", history.Fail, false},
 		{"-ERR unknown command 'SET'", history.Fail, false},
-		// an error that another server with this protocol might return
+		// Another server that speaks this protocol might return the following error.
 		{"-ERR the commit timed out", history.Unknown, false},
 		{"-OOPS", history.Unknown, false},
 		{":7", history.Unknown, false},
@@ -150,7 +151,7 @@ func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
 	} {
 		f := newFakeServer(t, map[string]string{"SET": tt.answer})
 		f.mu.Lock()
-		f.refuseAfter = 2 // end the retries, because a deadline could end them in the middle of an attempt
+		f.refuseAfter = 2 // End the retries here, because a deadline could end them in the middle of an attempt.
 		f.mu.Unlock()
 		rep := doWithTimeout(t, dial(t, workload.Cluster{}, f.addr()), time.Minute, putRequest)
 		if n := f.count("SET"); rep.Outcome != tt.want || n > 1 != tt.again {
@@ -184,8 +185,8 @@ func TestWriteAckedByTooFewReplicasHasUnknownOutcome(t *testing.T) {
 		{putRequest, map[string]string{"SET": "+OK", "WAIT": ":1"}, history.Unknown},
 		{putRequest, map[string]string{"SET": "+OK", "WAIT": "-UNBLOCKED force unblock from blocking operation"}, history.Unknown},
 		{putRequest, map[string]string{"SET": "-WRONGTYPE no", "WAIT": ":0"}, history.Fail},
-		{getRequest, map[string]string{"GET": "$1\r\nv"}, history.OK},            // a read sends no WAIT
-		{casRequest, map[string]string{"EVAL": found, "WAIT": ":0"}, history.OK}, // the cas wrote nothing
+		{getRequest, map[string]string{"GET": "$1\r\nv"}, history.OK},            // A read sends no WAIT.
+		{casRequest, map[string]string{"EVAL": found, "WAIT": ":0"}, history.OK}, // The compare-and-set wrote nothing.
 		{casRequest, map[string]string{"EVAL": "*2\r\n:1\r\n$1\r\nv", "WAIT": ":0"}, history.Unknown},
 	} {
 		f := newFakeServer(t, tt.answers)
@@ -231,7 +232,7 @@ func TestClientUsesPrimaryThatSentinelReports(t *testing.T) {
 	if n, asked := old.count("SET"), sentinel.count("SENTINEL"); n != 0 || asked > 2 {
 		t.Errorf("the old primary got %d writes, the sentinel %d questions; want 0, and one for each node", n, asked)
 	}
-	// use a new map, because the first client still reads the old one
+	// Use a new map, because the first client still reads the old map.
 	options = map[string]string{"sentinel": sentinel.port(), "reads": "replica"}
 	c = dial(t, workload.Cluster{Options: options}, old.addr(), primary.addr())
 	doWithTimeout(t, c, time.Second, putRequest)

@@ -42,8 +42,8 @@ func initialNodesConf(n *cluster.Node, layout plan.Slots) []byte {
 // Shards implements [cluster.Sharded].
 func (t *Server) Shards() int { return max(len(t.probe.Slots()), 1) }
 
-// clusterFailover makes the replica to the primary of a shard. It uses CLUSTER FAILOVER, which pauses the old primary's
-// clients until the replica has all writes.
+// clusterFailover promotes the node to, which must be a replica of the shard, to be the shard's primary. It uses
+// CLUSTER FAILOVER, which pauses the old primary's clients until the replica has all writes.
 func (t *Server) clusterFailover(ctx context.Context, to *cluster.Node, shard int) error {
 	if to.Status(ctx).Shard(shard).Absent {
 		return &cluster.Rejection{Message: fmt.Sprintf("%s is no replica of shard %d", to.Name(), shard)}
@@ -60,7 +60,7 @@ func (t *Server) clusterFailover(ctx context.Context, to *cluster.Node, shard in
 	return context.Cause(ctx)
 }
 
-// Slots returns the cluster's slot ranges as they were when every slot first had an owner; nil until then.
+// Slots returns the cluster's slot ranges as they were when every slot first had an owner. It returns nil until then.
 func (a *Probe) Slots() plan.Slots {
 	a.mu.Lock()
 	defer a.mu.Unlock()

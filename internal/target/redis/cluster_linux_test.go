@@ -38,10 +38,11 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 				t.Fatal(err)
 			}
 			waitUntil(t, ctx, "nothing is left of the node", func() bool {
-				pids, err := first.Pids() // this includes the node's Sentinel
+				pids, err := first.Pids() // These processes include the node's Sentinel.
 				return err == nil && len(pids) == 0
 			})
-			waitUntil(t, ctx, "another node takes a write", func() bool { // the first attempt may still go to the dead node
+			// The first attempt may still go to the dead node.
+			waitUntil(t, ctx, "another node takes a write", func() bool {
 				return doWithTimeout(t, client, 30*time.Second,
 					history.Request{Kind: history.Put, Key: "k", Value: "w"}).Node != "n1"
 			})

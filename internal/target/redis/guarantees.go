@@ -23,7 +23,7 @@ var durabilityOverridePattern = sync.OnceValue(func() *regexp.Regexp {
 func guarantees(store string) func(map[string]string, int) run.Guarantees {
 	return func(config map[string]string, nodes int) run.Guarantees {
 		g := keyValueGuarantees(store, config, nodes)
-		// Queues, streams and leases need only durable writes.
+		// Queues, streams and leases need only durable writes, so they inherit the durability guarantee.
 		g.Queue = new(g.Durability)
 		g.Stream = new(g.Durability)
 		g.Lease = new(g.Durability)
@@ -34,7 +34,7 @@ func guarantees(store string) func(map[string]string, int) run.Guarantees {
 }
 
 func keyValueGuarantees(store string, config map[string]string, nodes int) run.Guarantees {
-	if nodes > (plan.Target{Config: config}).Shards() { // more nodes than shards means that some are replicas
+	if nodes > (plan.Target{Config: config}).Shards() { // If there are more nodes than shards, some nodes are replicas.
 		return run.Guarantees{
 			Consistency: kind.NotPromised(store + " with replicas does not guarantee linearizable reads, " +
 				"even from the primary or with WAIT"),
@@ -49,7 +49,8 @@ func keyValueGuarantees(store string, config map[string]string, nodes int) run.G
 		g.Durability = kind.Undeclared("conf changes how " + store + " persists or evicts keys")
 	case config[settingFsync] == "always":
 		g.Durability = kind.Promised(with + " syncs each write before it acknowledges it")
-	case config[settingFsync] == "everysec": // Redis also delays writing to the file while an fsync is slow
+	case config[settingFsync] == "everysec":
+		// With everysec, Redis also delays writing to the file while an fsync is slow, so any exit can lose writes.
 		g.Durability = kind.Promised(with+" may lose the last seconds of writes when it stops", run.AnyExit)
 	default:
 		g.Durability = kind.Promised(with+" may lose writes when it loses power", kind.PowerCuts...)
@@ -57,8 +58,8 @@ func keyValueGuarantees(store string, config map[string]string, nodes int) run.G
 	return g
 }
 
-// failover returns the time allowed for a failover. It covers one failed attempt, after which Sentinel retries in twice
-// failover_timeout.
+// failoverTime returns the time allowed for a failover. It covers one failed attempt, after which Sentinel waits twice
+// failover_timeout before it retries.
 func failover(config map[string]string) time.Duration {
 	return kind.Duration(config, settingDownAfter) + 2*kind.Duration(config, settingFailoverTimeout)
 }

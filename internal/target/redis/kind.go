@@ -125,7 +125,8 @@ var settings = []kind.Setting{
 	{Name: settingConf, Form: kind.Text, Doc: "extra lines for the server configuration file; they override the rest"},
 }
 
-// checkSettings returns the mistakes in config that validating each setting by itself does not find.
+// checkSettings returns the errors in the combination of settings, which validating each setting by itself does not
+// find.
 func checkSettings(config map[string]string) (out []kind.Mistake) {
 	for _, s := range []struct{ name, of string }{
 		{settingWaitTimeout, settingWait},

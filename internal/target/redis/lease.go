@@ -9,8 +9,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// leaseScripts implement a lock as a key that expires, with a counter for its fencing token. KEYS are the lock and the
-// counter, ARGV the holder and the TTL in milliseconds.
+// leaseScripts holds the Lua scripts that implement a lock as a key that expires, with a counter for its fencing token.
+// KEYS holds the lock and the counter. ARGV holds the lock's holder and the TTL in milliseconds.
 var leaseScripts = map[history.Kind]string{
 	catalog.Acquire: `if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return 0 end
 return redis.call('INCR', KEYS[2])`,
@@ -20,7 +20,8 @@ return redis.call('INCR', KEYS[2])`,
 }
 
 const (
-	luaRequirePrimary = "redis.call('PERSIST', KEYS[2])\n" // this changes nothing, but makes the script fail on a replica
+	// luaRequirePrimary makes a script fail on a replica. The PERSIST command changes nothing here.
+	luaRequirePrimary = "redis.call('PERSIST', KEYS[2])\n"
 	luaRequireHolder  = luaRequirePrimary + "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end\n"
 )
 

@@ -99,7 +99,7 @@ func serveOnLoopback(b *testing.B) (port string) {
 	if err := server.Start(); err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(func() { _ = server.Wait() }) // the end of the context has already killed the server
+	b.Cleanup(func() { _ = server.Wait() }) // The end of the context has already killed the server.
 	ctx, cancel := context.WithTimeout(b.Context(), 10*time.Second)
 	defer cancel()
 	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {

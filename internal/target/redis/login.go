@@ -14,7 +14,7 @@ import (
 	"brownout/internal/target/resp"
 )
 
-// newConns returns a set of connections that use the TLS settings and the login in a.
+// newAuthenticatedConns returns a set of connections that use the TLS settings and the credentials in a.
 func newConns(a *access.Access, base access.DialFunc) client.Conns {
 	if a == nil {
 		return client.Conns{Connect: base}
@@ -22,7 +22,7 @@ func newConns(a *access.Access, base access.DialFunc) client.Conns {
 	return client.Conns{Connect: a.Dial(base), Greet: func(conn *client.Conn) error { return logIn(a, conn) }}
 }
 
-// logIn sends AUTH. Without a login it sends PING, whose reply shows that the server has accepted the certificate.
+// logIn sends AUTH. Without credentials it sends PING, whose reply shows that the server has accepted the certificate.
 func logIn(a *access.Access, conn *client.Conn) error {
 	command := []string{"PING"}
 	if l := a.Login(); l.User != "" {
@@ -65,9 +65,9 @@ func asRefusal(a *access.Access, addr string, r resp.Reply) error {
 // plaintextPingTimeout bounds the PING that detects a server without TLS.
 const plaintextPingTimeout = 150 * time.Millisecond
 
-// explainTLSMismatch takes the error of a request that got no reply. It returns an access refusal if only one side uses
-// TLS, and err otherwise. Neither mismatch gets a reply: a server without TLS waits for a line ending in the handshake,
-// and a server with TLS drops a plaintext request.
+// explainTLSMismatch takes the error of a request that got no reply. It returns an [access.RefusedError] if only one
+// side uses TLS, and err otherwise. Neither mismatch gets a reply: a server without TLS waits for a line ending in the
+// handshake, and a server with TLS drops a plaintext request.
 func explainTLSMismatch(ctx context.Context, a *access.Access, base access.DialFunc, addr string, err error) error {
 	switch {
 	case access.Refused(err), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, os.ErrDeadlineExceeded):
@@ -86,7 +86,8 @@ func explainTLSMismatch(ctx context.Context, a *access.Access, base access.DialF
 	return err
 }
 
-// Admit implements [client.Admitter]. With a login it reads a key, which also checks the user's permissions.
+// Admit implements [client.Admitter]. It tests whether the server accepts the client. With credentials it reads a key,
+// which also checks the user's permissions.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	request := resp.AppendCommand(nil, "PING")
 	if c.to.Access.HasLogin() && c.to.Workload == "" && key != "" {
@@ -97,7 +98,8 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	if _, err := c.conns.Ask(ctx, addr, deadline, request, resp.Into(&r)); err != nil {
 		return explainTLSMismatch(ctx, c.to.Access, c.to.Connect, addr, err)
 	}
-	if strings.Contains(r.Text, "'ping'") { // no workload needs the permission for PING
+	// No workload needs the permission for PING, so its absence is not an error.
+	if strings.Contains(r.Text, "'ping'") {
 		return nil
 	}
 	return asRefusal(c.to.Access, addr, r)

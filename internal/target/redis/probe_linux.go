@@ -18,12 +18,15 @@ import (
 // A Probe queries Redis servers from inside their nodes' network namespaces, and reuses its connections. The zero value
 // is ready for concurrent use.
 type Probe struct {
-	hasSentinels bool // whether brownout runs Sentinels on the nodes; they require no login
+	hasSentinels bool // hasSentinels is true if brownout runs Sentinels on the nodes. The Sentinels require no login.
 
-	mu        sync.Mutex
-	idle      map[string][]*client.Conns // idle connections by address; an entry exists once the address has replied
-	clustered map[string]bool            // whether each node is part of a Redis Cluster; absent until known
-	layout    plan.Slots                 // the cluster's slot ranges; set once
+	mu sync.Mutex
+	// idle holds the idle connections by address. An entry exists once the address has replied.
+	idle map[string][]*client.Conns
+	// clustered records, by node name, whether a node is part of a Redis Cluster. A node has no entry until that is
+	// known.
+	clustered map[string]bool
+	layout    plan.Slots // the cluster's slot ranges; set once
 }
 
 // query sends pipelined commands to a port of a node and returns the replies.
@@ -44,7 +47,7 @@ func (a *Probe) query(ctx context.Context, n *cluster.Node, port int, commands .
 	switch { // After an error the connection is already closed, so it is not kept.
 	case err == nil:
 		a.putIdle(addr, conns)
-	case answers[0].Kind == '-': // the server sent an error reply before the failure
+	case answers[0].Kind == '-': // The server sent an error reply before the connection failed.
 		err = errors.New(answers[0].Text)
 	case !replied && (a.hasSentinels || n.Access() != nil):
 		err = explainTLSMismatch(ctx, n.Access(), inside.Dialer(n), addr, err)
@@ -98,7 +101,7 @@ func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role strin
 	if clustered {
 		return "", true, nil
 	}
-	if !n.Access().HasTLS() { // without TLS, reconnecting is cheap, and the server may allow only a few connections
+	if !n.Access().HasTLS() { // Without TLS, reconnecting is cheap, and the server may allow only a few connections.
 		defer a.closeIdle(n.Addr(port))
 	}
 	r, err := a.query(ctx, n, port, []string{"ROLE"})
@@ -110,7 +113,7 @@ func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role strin
 	case l[0].Text == "master":
 		role = l[0].Text
 	default:
-		role = "replica of " + l[1].Text // the prefix avoids confusion with a host that is named "master" or "primary"
+		role = "replica of " + l[1].Text // The prefix avoids confusion with a host that is named "master" or "primary".
 	}
 	if known {
 		return role, false, nil

@@ -15,7 +15,8 @@ import (
 // consumerCount counts the clients of this process, to give each a unique name in the consumer group.
 var consumerCount atomic.Int64
 
-// queueScripts implement a queue as a stream with one consumer group. ARGV begins with the group and the consumer.
+// queueScripts holds the Lua scripts that implement a queue as a stream with one consumer group. ARGV begins with the
+// names of the group and the consumer.
 var queueScripts = map[history.Kind]string{
 	// ARGV continues with the batch size and the ack timeout. The result is the number of unacknowledged messages,
 	// followed by ids and values.
@@ -48,7 +49,7 @@ func queueCommand(req history.Request, consumer string) []string {
 	case history.Dequeue:
 		p := catalog.PullOf(req)
 		return append(script, strconv.Itoa(p.Max), strconv.FormatInt(p.AckTimeoutMS, 10))
-	case history.Nack: // an old delivery time lets any consumer claim the messages
+	case history.Nack: // An old delivery time lets any consumer claim the messages.
 		claim := []string{"XCLAIM", req.Key, groupName, consumer, "0"}
 		return slices.Concat(claim, catalog.IDsOf(req), []string{"TIME", "1", "JUSTID"})
 	default:

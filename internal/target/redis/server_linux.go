@@ -102,8 +102,8 @@ func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte
 	line("dir /data")
 	line("appendonly yes")
 	line("appendfsync", config[settingFsync])
-	line(`save ""`)                    // no snapshots, because the append-only file has all data
-	line("repl-diskless-sync-delay 0") // start a replica's sync at once, without waiting for more replicas
+	line(`save ""`)                    // Disable snapshots, because the append-only file has all data.
+	line("repl-diskless-sync-delay 0") // Start a replica's sync at once, without waiting for more replicas.
 	line("min-replicas-to-write", config[settingMinReplicas])
 	line("min-replicas-max-lag", int(kind.Duration(config, settingReplicaLag)/time.Second))
 	if t.Shards() > 1 {

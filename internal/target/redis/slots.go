@@ -12,7 +12,7 @@ import (
 )
 
 // CreatedSlots returns the slot ranges that redis-cli --cluster create assigns to the given number of primaries. It
-// rounds in the same way.
+// rounds the boundaries in the same way as redis-cli.
 func CreatedSlots(primaries int) (s plan.Slots) {
 	var cursor float32
 	for range primaries {
@@ -28,12 +28,12 @@ func SlotsIn(commands string, nodes int) (s plan.Slots) {
 	if strings.Contains(commands, "--cluster create") {
 		replicas := 0
 		if m := regexp.MustCompile(`--cluster-replicas\s+(\d\d?)`).FindStringSubmatch(commands); m != nil {
-			replicas, _ = strconv.Atoi(m[1]) // the pattern matched only digits
+			replicas, _ = strconv.Atoi(m[1]) // The pattern matched only digits, so Atoi cannot fail.
 		}
 		return CreatedSlots(min(nodes/(replicas+1), slots.MaxShards))
 	}
 	for _, m := range regexp.MustCompile(`(?i)addslotsrange\s+(\d{1,5})\b`).FindAllStringSubmatch(commands, -1) {
-		first, _ := strconv.Atoi(m[1]) // the pattern matched only digits
+		first, _ := strconv.Atoi(m[1]) // The pattern matched only digits, so Atoi cannot fail.
 		s = append(s, first)
 	}
 	slices.Sort(s)

@@ -42,12 +42,12 @@ func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details 
 		return true, nil
 	}
 	// A single server has no failover, so its start need not wait a second for the Sentinel to reconnect.
-	unset := details["down-after-milliseconds"] == "30000" // Sentinel's default
+	unset := details["down-after-milliseconds"] == "30000" // 30000 is Sentinel's default.
 	if unset && len(n.Replicas()) == 1 &&
 		limit == strconv.FormatInt(t.durationSetting(settingDownAfter).Milliseconds(), 10) {
 		return true, nil
 	}
-	if details["last-ping-sent"] != "0" { // the primary has not answered the Sentinel's ping yet
+	if details["last-ping-sent"] != "0" { // The primary has not answered the Sentinel's ping yet.
 		return false, nil
 	}
 	r, err := t.probe.query(ctx, n, sentinelPort,
@@ -65,7 +65,7 @@ func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details 
 // Sentinel, because a replaced primary may know neither. details (SENTINEL MASTER) supplies only the epoch: it shows
 // the new epoch during a failover, but the new primary only after the failover has ended.
 func statusFromReplies(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.Status, error) {
-	if ping.Kind == '-' { // the server is still loading its data
+	if ping.Kind == '-' { // The server is still loading its data.
 		return cluster.Status{}, errors.New(ping.Text)
 	}
 	epoch, err := strconv.ParseUint(fieldMap(details)["config-epoch"], 10, 64)
@@ -76,7 +76,7 @@ func statusFromReplies(n *cluster.Node, ping, role, leader, details resp.Reply) 
 	switch l := role.List; {
 	case len(l) >= 2 && l[0].Text == "master":
 		st.Applied = uint64(max(0, l[1].N))
-		st.Role = cluster.RoleCandidate // the server claims to be the primary, but the Sentinel must confirm it
+		st.Role = cluster.RoleCandidate // The server claims to be the primary, but the Sentinel must confirm that.
 		if st.Leader == n.Name() {
 			st.Role = cluster.RoleLeader
 			st.Ready = true

@@ -14,7 +14,7 @@ import (
 // because, while Redis's clock is behind the newest ID, new IDs keep that ID's time and only the sequence grows.
 const offsetsPerMillisecond = 1_000_000
 
-// streamCommand returns the command of a publish or consume.
+// streamCommand returns the Redis command for a publish or consume operation.
 func streamCommand(req history.Request) []string {
 	if req.Kind == catalog.Publish {
 		return []string{"XADD", req.Key, "*", "value", req.Value}
@@ -27,7 +27,7 @@ func streamCommand(req history.Request) []string {
 	}
 }
 
-// streamReply returns the payload of the reply to a publish or consume.
+// streamReply converts the Redis reply to a publish or consume operation to its history payload.
 func streamReply(req history.Request, r resp.Reply) (any, error) {
 	if req.Kind == catalog.Publish {
 		offset, err := offsetOf(r.Text)
@@ -53,6 +53,7 @@ func streamReply(req history.Request, r resp.Reply) (any, error) {
 	return batch, nil
 }
 
+// entryIDToOffset converts a stream entry's ID, MILLISECONDS-SEQUENCE, to an offset.
 func offsetOf(id string) (int64, error) {
 	first, second, _ := strings.Cut(id, "-")
 	ms, msErr := strconv.ParseUint(first, 10, 43)

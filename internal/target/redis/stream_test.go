@@ -9,7 +9,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// While the clock is behind the newest id, Redis keeps that time and counts up the sequence.
+// While its clock is behind the newest entry ID, Redis keeps that ID's time and increments only the sequence number.
 func TestDecodeRejectsEntryIDWithTooLargeSequence(t *testing.T) {
 	for id, want := range map[string]error{
 		"1767000000000-999999":  nil,

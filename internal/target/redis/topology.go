@@ -16,10 +16,10 @@ type topology struct {
 	ranges []slotRange // sorted by first slot
 }
 
-// A member is one node as listed by CLUSTER NODES.
+// A clusterNode is one node as listed by CLUSTER NODES.
 type member struct {
 	id, host string
-	primary  string // the ID of this node's primary; "" unless it is a replica
+	primary  string // the ID of this node's primary, or "" if this node is not a replica
 	failed   bool
 	epoch    uint64
 }
@@ -59,7 +59,7 @@ func (t *topology) addLine(f []string) (ok bool) {
 		t.self = m
 	}
 	for _, word := range f[8:] {
-		if word[0] == '[' { // brackets mark a slot that is being migrated
+		if word[0] == '[' { // Brackets mark a slot that is being migrated.
 			continue
 		}
 		from, to, _ := strings.Cut(word, "-")
@@ -73,7 +73,7 @@ func (t *topology) addLine(f []string) (ok bool) {
 	return err == nil
 }
 
-// layout returns one shard for each slot range; nil while a slot has no owner.
+// shardLayout returns a layout with one shard for each slot range. It returns nil while any slot has no owner.
 func (t topology) layout() (s plan.Slots) {
 	next := 0
 	for _, r := range t.ranges {

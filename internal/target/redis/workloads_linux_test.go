@@ -15,7 +15,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// TestExternalWorkloads runs the built-in client and the manual's client program, each against a server on loopback.
+// TestExternalLeaseStreamAndQueueOperationsWork runs the built-in client and the manual's example client program, each
+// against a server on the loopback interface.
 func TestExternalWorkloads(t *testing.T) {
 	needs.Host(t, needs.ProgramVersion("redis-server", "7"), needs.Python)
 	dialers := map[string]workload.Dialer{"built-in": redis.NewDialer(), "example": program.NewDialer()}
