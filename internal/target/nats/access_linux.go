@@ -14,7 +14,8 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// hasBlock reports whether the configuration text conf contains one of the top-level keys, which are written as "a|b".
+// hasConfigBlock reports whether the configuration text conf contains one of the top-level keys, which are written as
+// "a|b".
 func hasBlock(conf, keys string) bool {
 	return conf != "" && regexp.MustCompile(`(?m)^\s*(`+keys+`)\s*[:={]`).MatchString(conf)
 }
@@ -64,7 +65,7 @@ func (t *Server) accountOf(ctx context.Context, n *cluster.Node) (string, error)
 	return "", errNoBucket
 }
 
-// Admit implements [cluster.Guarded].
+// Admit implements [cluster.Guarded]. It performs the NATS handshake on raw, including TLS and the login.
 func (*Server) Admit(ctx context.Context, n *cluster.Node, raw net.Conn) (net.Conn, error) {
 	c := newConn("ping", n.Access(), func(context.Context, string, string) (net.Conn, error) { return raw, nil })
 	if err := c.Open(ctx, "", time.Time{}); err != nil {

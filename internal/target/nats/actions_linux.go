@@ -26,8 +26,8 @@ const (
 	snapshotCompleteSubject = "$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE." + stream
 )
 
-// operator is the name and password of the system account's user, which may remove servers. The account exists only in
-// runs that change the membership.
+// systemUser is both the name and the password of the system account's user, which may remove servers. The account
+// exists only in runs that change the membership.
 const operator = "operator"
 
 // adminTimeout bounds an administrative request. A server without a leader does not respond at all.
@@ -88,13 +88,14 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, _
 
 // AddMember implements [cluster.Reconfigurable]: the server starts, and the bucket gets one more replica.
 func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
-	if len(n.Peers()) <= maxReplicas { // with too many replicas, NATS rejects the update below
+	// With too many replicas, NATS rejects the update below, so do not start the server.
+	if len(n.Peers()) <= maxReplicas {
 		if err := start(ctx); err != nil {
 			return err
 		}
 	}
 	err := adminRequest(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())))
-	// the other servers do not know the new one yet, so this is not a rejection
+	// The other servers do not know the new server yet, so the error is temporary and not a rejection.
 	if cluster.Rejected(err) && n.Running() {
 		return errors.New(err.Error())
 	}
@@ -107,17 +108,18 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 		via = slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n })[0]
 	}
 	err := adminRequest(ctx, via, true, apiRemove, fmt.Appendf(nil, `{"peer":%q}`, n.Name()))
-	// "not a member" means that an earlier request succeeded
+	// The error "not a member" means that an earlier request has already succeeded.
 	if err != nil && !strings.Contains(err.Error(), "not a member") {
 		return err
 	}
 	if err := adminRequest(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())-1)); err != nil {
-		return errors.New(err.Error()) // not a rejection, because the server has already been removed
+		// Return a plain error and not a rejection, because the server has already been removed.
+		return errors.New(err.Error())
 	}
 	return nil
 }
 
-// MemberNames implements [cluster.Reconfigurable] with the peers of the bucket's Raft group.
+// MemberNames implements [cluster.Reconfigurable]. It returns the members of the bucket's Raft group.
 func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
 	g, err := t.queryRaftGroup(ctx, n)
 	names := []string{n.Name()}
@@ -142,7 +144,8 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 	out := appendMessage([]byte("SUB "+snapshotCompleteSubject+" 2\r\n"), apiSnapshot, inbox+".answer", "",
 		fmt.Appendf(nil, `{"deliver_subject":%q}`, inbox+".chunk"))
 	for in := conn.In; ctx.Err() == nil; out = nil {
-		_ = conn.SetDeadline(time.Now().Add(2 * adminTimeout)) // if the connection is closed, the write below fails
+		// If the connection is closed, the write below reports the error.
+		_ = conn.SetDeadline(time.Now().Add(2 * adminTimeout))
 		if _, err := conn.Write(out); err != nil {
 			return err
 		}
@@ -153,7 +156,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 		f := strings.Fields(line)
 		if len(f) < 4 || (f[0] != "MSG" && f[0] != "HMSG") {
 			if strings.HasPrefix(line, "PING") {
-				_, _ = io.WriteString(conn, "PONG\r\n") // if this write fails, so does the next read
+				_, _ = io.WriteString(conn, "PONG\r\n") // If this write fails, so does the next read.
 			}
 			continue
 		}
@@ -167,7 +170,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 			err = responseError(m)
 		case m.status >= 400:
 			err = fmt.Errorf("the snapshot ended with status %d", m.status)
-		case f[0] == "MSG" && len(f) == 5: // a flow-control message, which needs an empty reply
+		case f[0] == "MSG" && len(f) == 5: // This is a flow-control message, which needs an empty reply.
 			_, err = fmt.Fprintf(conn, "PUB %s 0\r\n\r\n", f[3])
 		}
 		if err != nil {

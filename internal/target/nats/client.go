@@ -35,7 +35,8 @@ const (
 // Names of message header fields.
 const (
 	headerExpectedSequence = "Nats-Expected-Last-Subject-Sequence"
-	headerOperation        = "KV-Operation" // is DEL or PURGE if the message marks a deleted key
+	// The value of this field is DEL or PURGE if the message marks a deleted key.
+	headerOperation = "KV-Operation"
 )
 
 // clientCount counts the clients and watches of this process, to give each a unique inbox.
@@ -54,7 +55,7 @@ type caller struct {
 	watch       *watch // nil if no watch is open
 	cursor      cursor
 
-	durables map[string]bool // the queues whose consumer is known to exist
+	durables map[string]bool // hasDurableConsumer records, by key, the queues whose durable consumer is known to exist.
 }
 
 func newCaller(to workload.Cluster) *caller {
@@ -148,7 +149,7 @@ func (c *caller) update(at callScope, req history.Request) client.Attempt {
 	for {
 		current, failed := c.get(at, req.Key, false)
 		if failed != nil {
-			failed.Result = client.Never // nothing was written yet
+			failed.Result = client.Never // Nothing has been written yet.
 			return *failed
 		}
 		value := req.Value
@@ -221,7 +222,7 @@ func (c *caller) get(at callScope, key string, direct bool) (e entry, failed *cl
 	case answer.Error != nil && answer.Error.ErrCode == codeNoMessage:
 		return e, nil
 	case answer.Error != nil:
-		return e, &client.Attempt{Result: client.Never, Err: answer.Error} // a read has no effect
+		return e, &client.Attempt{Result: client.Never, Err: answer.Error} // A read has no effect, so a retry is safe.
 	case answer.Message == nil:
 		return e, &client.Attempt{
 			Result: client.Maybe,

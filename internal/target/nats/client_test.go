@@ -145,7 +145,7 @@ func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
 					return "{}"
 				}
 				n++
-				if n > 4 { // end the retries here, because the deadline could end them in the middle of an attempt
+				if n > 4 { // End the retries here, because the deadline could end them in the middle of an attempt.
 					return errorResponse(10054)
 				}
 				if subject == apiGet {
@@ -163,7 +163,8 @@ func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			if tt.req.Kind == history.Get && errors.Is(rep.Err, os.ErrDeadlineExceeded) {
-				tt.want = history.Unknown // a read is retried until the deadline, which fell within an attempt
+				// A read is retried until the deadline, and the deadline passed during an attempt.
+				tt.want = history.Unknown
 			}
 			if rep.Outcome != tt.want || n > 2 != tt.again {
 				t.Errorf("outcome %s after %d requests (%v), want %s", rep.Outcome, n, rep.Err, tt.want)

@@ -23,7 +23,7 @@ import (
 type conn struct {
 	client.Conns
 	access       *access.Access
-	login        access.Login // the login from access, or the system account's login
+	login        access.Login // the credentials to send: either those in access or those of the system account
 	inbox        string       // the prefix of reply subjects, unique to this client
 	requestCount int
 	sendBuf      []byte
@@ -57,7 +57,7 @@ func newConn(inbox string, a *access.Access, connect access.DialFunc) *conn {
 // answerPings handles the PING and INFO lines that a server sends unsolicited, so that an idle client keeps its
 // connection. It reports whether the connection is still usable.
 func answerPings(to *client.Conn) bool {
-	// a short deadline is enough, because the data has already arrived
+	// A short deadline is enough, because the data has already arrived.
 	if to.SetDeadline(time.Now().Add(100*time.Millisecond)) != nil {
 		return false
 	}
@@ -132,7 +132,7 @@ func readNext(in *bufio.Reader) (message, error) {
 			return message{}, fmt.Errorf("%w: an empty line", errProtocol)
 		case f[0] == "-ERR":
 			return message{}, serverError("the server", strings.TrimSpace(string(line)))
-		case f[0] != "MSG" && f[0] != "HMSG": // skip lines such as INFO and PING; a PING is left unanswered here
+		case f[0] != "MSG" && f[0] != "HMSG": // Skip lines such as INFO and PING. A PING is left unanswered here.
 			continue
 		}
 		return readMessage(in, f)

@@ -77,7 +77,7 @@ var settings = []kind.Setting{
 	{Name: settingConf, Form: kind.Text, Doc: "extra lines for the server configuration file"},
 }
 
-// checkSettings returns a mistake if sync_interval is neither "always" nor a duration of at least 1 ms.
+// checkSettings returns an error if sync_interval is neither "always" nor a duration of at least 1 ms.
 func checkSettings(config map[string]string) []kind.Mistake {
 	text := config[settingSync]
 	if text == "" || text == syncAlways {

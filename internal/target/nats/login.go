@@ -24,12 +24,11 @@ func connectLine(l access.Login) string {
 			fields[name] = value
 		}
 	}
-	b, _ := json.Marshal(fields) // strings, numbers and booleans cannot fail to encode
+	b, _ := json.Marshal(fields) // Strings, numbers and booleans cannot fail to encode.
 	return "CONNECT " + string(b) + "\r\n"
 }
 
-// greet does the handshake on a new connection: it reads the server's INFO, starts TLS, logs in and subscribes to the
-// inbox.
+// handshake sets up a new connection: it reads the server's INFO, starts TLS, logs in and subscribes to the inbox.
 func (c *conn) greet(to *client.Conn) error {
 	line, err := to.In.ReadString('\n')
 	if err != nil {
@@ -50,7 +49,8 @@ func (c *conn) greet(to *client.Conn) error {
 	case !info.Required && !info.Available:
 		return access.TLSUnsupported(addr)
 	default:
-		secured, err := c.access.Secure(context.Background(), to.Conn) // the connection has a deadline
+		// No context is needed, because the connection has a deadline.
+		secured, err := c.access.Secure(context.Background(), to.Conn)
 		if err != nil {
 			return err
 		}

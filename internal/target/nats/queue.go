@@ -52,8 +52,8 @@ func (c *caller) dequeue(at callScope, key string, p payload.Pull) client.Attemp
 	items, err := c.pullItems(at, key, p)
 	batch := payload.Pulled{Messages: items}
 	switch {
-	case len(items) > 0: // these messages were delivered, even if the rest of the batch failed
-	case errors.Is(err, errNoLeader): // the request reached no consumer; it may still be starting
+	case len(items) > 0: // These messages were delivered, even if the rest of the batch failed.
+	case errors.Is(err, errNoLeader): // The request reached no consumer. The consumer may still be starting.
 		return failed(client.Never, err)
 	case err != nil:
 		return failed(client.Maybe, err)
@@ -70,14 +70,14 @@ func (c *caller) dequeue(at callScope, key string, p payload.Pull) client.Attemp
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: catalog.Encode(batch)}}
 }
 
-// createDurable creates a key's consumer unless it exists.
+// ensureDurableConsumer creates the durable consumer for a queue's key, unless that consumer exists.
 func (c *caller) createDurable(at callScope, key string, p payload.Pull) error {
 	const notFound = 10014
 	err := c.callAPI(at, apiConsumerInfo+key, nil, new(struct{}))
 	if e, ok := errors.AsType[*apiError](err); !ok || e.ErrCode != notFound {
 		return err
 	}
-	// these values cannot fail to encode
+	// These values cannot fail to encode.
 	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": map[string]any{
 		"durable_name": key, "filter_subject": keyPrefix + key, "deliver_policy": "all", "ack_policy": "explicit",
 		"ack_wait": time.Duration(p.AckTimeoutMS) * time.Millisecond, "max_deliver": -1, "max_ack_pending": -1,
@@ -134,7 +134,7 @@ func (c *caller) acknowledge(at callScope, word string, ids []string) client.Att
 	switch {
 	case err != nil:
 		return client.NoReply(sent, err)
-	case m.status != 0: // the acks before the last one may have arrived
+	case m.status != 0: // The outcome is unknown, because the acks before the last one may have arrived.
 		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the consumer answered with status %d", m.status)}
 	}
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK}}

@@ -21,7 +21,7 @@ const (
 	monitorPort = 8222
 )
 
-// maxReplicas is the most replicas that NATS allows for a stream.
+// maxReplicas is the maximum number of replicas that NATS allows for a stream.
 const maxReplicas = 5
 
 // Server runs a NATS server with JetStream on each node of a cluster.
@@ -93,7 +93,7 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 func (t *Server) configuration(n *cluster.Node, config map[string]string) []byte {
 	anyAddr := "0.0.0.0"
 	if cluster.HasIP6() {
-		anyAddr = "::" // this address accepts IPv4 connections too
+		anyAddr = "::" // This address accepts IPv4 connections too.
 	}
 	at := func(port int) string { return strconv.Quote(net.JoinHostPort(anyAddr, strconv.Itoa(port))) }
 	var b bytes.Buffer

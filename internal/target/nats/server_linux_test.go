@@ -131,7 +131,7 @@ func TestExternalKeyValueClients(t *testing.T) {
 	if err := leader.Kill(ctx, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	// the first attempt may go to the dead leader and have an unknown outcome
+	// The first attempt may go to the dead leader and have an unknown outcome.
 	for rep := (history.Reply{}); rep.Outcome != history.OK; {
 		if ctx.Err() != nil {
 			t.Fatalf("after the leader's end: %+v", rep)

@@ -29,9 +29,10 @@ type raftGroup struct {
 // defaultAccount is the NATS account of clients that are not assigned to another.
 const defaultAccount = "$G"
 
-// Status implements [cluster.Target] with the state of the bucket's Raft group. It creates a missing bucket.
+// Status implements [cluster.Target]. It returns the state of the bucket's Raft group, and creates the bucket if it is
+// missing.
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
-	if len(n.Peers()) == 1 { // a single server does not run Raft
+	if len(n.Peers()) == 1 { // A single server does not run Raft.
 		err := t.bucketCreator.create(ctx, n)
 		return cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleLeader, Leader: n.Name()}, err
 	}
@@ -53,7 +54,7 @@ func (t *Server) queryRaftGroup(ctx context.Context, n *cluster.Node) (raftGroup
 	}
 	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+owner)
 	if e, ok := errors.AsType[*inside.StatusError](err); ok && strings.Contains(e.Error(), "No Raft nodes") {
-		return raftGroup{}, errNoBucket // this is how NATS 2.10 reports a missing group
+		return raftGroup{}, errNoBucket // NATS 2.10 reports a missing group with this error.
 	} else if err != nil {
 		return raftGroup{}, err
 	}
@@ -161,6 +162,6 @@ func (m *bucketCreator) streamConfig(replicas int) []byte {
 		"retention": retention, "discard": "new",
 		"max_msgs_per_subject": perSubject, "max_msgs": -1, "max_bytes": -1, "max_consumers": -1, "max_msg_size": -1,
 		"duplicate_window": 2 * time.Minute, "allow_rollup_hdrs": true, "deny_delete": true, "allow_direct": true,
-	}) // strings and numbers always encode
+	}) // Strings and numbers cannot fail to encode.
 	return b
 }

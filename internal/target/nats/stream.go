@@ -23,7 +23,8 @@ const (
 	apiNext     = "$JS.API.CONSUMER.MSG.NEXT." + stream + "."
 )
 
-// A cursor is an ephemeral pull consumer. It lives on one replica, and is replaced after any error.
+// A streamCursor is the client's read position in a stream, held by an ephemeral pull consumer. The consumer exists on
+// only one replica, and is replaced after any error.
 type cursor struct {
 	name, key string
 	from      int64 // the offset at which the next fetch continues
@@ -31,7 +32,7 @@ type cursor struct {
 	started   bool  // whether the consumer has reached the requested start offset
 }
 
-// consume fetches a batch. It changes no message, so every failure may be retried.
+// consume fetches a batch of messages from a stream. It changes no message, so every failure may be retried.
 func (c *caller) consume(at callScope, req history.Request) client.Attempt {
 	f := catalog.FetchOf(req)
 	var err error
@@ -66,7 +67,7 @@ func (c *conn) createConsumer(at callScope, from int64, config map[string]any) (
 	config["ack_policy"] = "none"
 	config["num_replicas"] = 1
 	config["mem_storage"] = true
-	// these values cannot fail to encode
+	// These values cannot fail to encode.
 	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": config})
 	var created struct {
 		Name string `json:"name"`
@@ -96,7 +97,7 @@ func (c *caller) pull(at callScope, f catalog.Fetch, batch *catalog.Batch) error
 				consumerErr = fmt.Errorf("the consumer answered with status %d", m.status)
 			case name != c.cursor.name:
 			case number != c.cursor.delivered+1:
-				// NATS may drop a message in transit; only a gap in this count shows it
+				// NATS may drop a message in transit, and only a gap in the delivery numbers reveals that.
 				consumerErr = fmt.Errorf("delivery %d of the consumer follows delivery %d", number, c.cursor.delivered)
 			default:
 				count++
@@ -130,7 +131,7 @@ func (m message) delivery() (consumer string, offset, number int64) {
 	if len(f) < short {
 		return "", 0, 0
 	}
-	offset, _ = strconv.ParseInt(f[5], 10, 64) // a parse error yields 0, which is never a valid sequence number
+	offset, _ = strconv.ParseInt(f[5], 10, 64) // A parse error yields 0, which is never a valid sequence number.
 	number, _ = strconv.ParseInt(f[6], 10, 64)
 	return f[3], offset, number
 }

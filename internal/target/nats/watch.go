@@ -56,7 +56,7 @@ func (c *caller) callWatch(at callScope, req history.Request) client.Attempt {
 		a = c.poll(at.ctx, time.Duration(catalog.QueryOf(req).WaitMS)*time.Millisecond)
 	}
 	if err != nil {
-		return client.Attempt{Result: client.Refused, Err: err} // the watcher tries another node
+		return client.Attempt{Result: client.Refused, Err: err} // The watcher then tries another node.
 	}
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: a.Data()}}
 }
@@ -82,7 +82,8 @@ func (c *conn) callAPI(at callScope, subject string, body []byte, result any) er
 	return nil
 }
 
-// lastSequence returns the bucket's revision. A partitioned leader may answer with an old one.
+// queryBucketRevision returns the bucket's revision, which is the last sequence number of its stream. A partitioned
+// leader may reply with an old revision.
 func (c *caller) lastSequence(at callScope) (catalog.Answer, error) {
 	var info struct {
 		State struct {
@@ -99,7 +100,7 @@ func (c *caller) openWatch(at callScope, from int64) error {
 	name := "w" + strconv.FormatInt(clientCount.Add(1), 10)
 	w := &watch{from: from, answers: make(chan catalog.Answer), closed: make(chan struct{})}
 	w.conn = newConn(name, c.access, c.Connect)
-	subject := "_INBOX." + name // a consumer delivers only to a subscription without wildcards
+	subject := "_INBOX." + name // A consumer delivers only to a subscription without wildcards.
 	err := w.conn.Open(at.ctx, at.addr, at.deadline)
 	if err == nil {
 		_, err = io.WriteString(w.conn.To(at.addr), "SUB "+subject+" 2\r\n")
@@ -111,7 +112,7 @@ func (c *caller) openWatch(at callScope, from int64) error {
 		})
 	}
 	if err != nil {
-		_ = w.conn.Close() // the setup error is the one to report
+		_ = w.conn.Close() // Ignore an error of Close, because the setup error is more informative.
 		return err
 	}
 	c.watch = w
@@ -122,7 +123,7 @@ func (c *caller) openWatch(at callScope, from int64) error {
 func (c *caller) closeWatch() {
 	if w := c.watch; w != nil {
 		close(w.closed)
-		_ = w.conn.Close() // this makes the receive goroutine return
+		_ = w.conn.Close() // Closing the connection makes the receive goroutine return.
 		c.watch = nil
 	}
 }
@@ -133,7 +134,8 @@ func (c *caller) Close() error {
 	return c.conn.Close()
 }
 
-// IsOpen implements [client.Opener]. The watch's own connection counts as open, because a poll needs no other.
+// IsOpen implements [client.Opener]. The watch's own connection counts as open, because a poll needs no other
+// connection.
 func (c *caller) IsOpen(addr string) bool {
 	return (c.watch != nil && c.watch.conn.To(addr) != nil) || c.conn.IsOpen(addr)
 }
@@ -164,7 +166,7 @@ func (w *watch) receive(conn *client.Conn) {
 		} else if e.Revision >= w.from {
 			a.Events = []catalog.Entry{e}
 		} else {
-			continue // skip older events: if w.from is beyond the stream's end, NATS starts the consumer at the end
+			continue // Skip older events. If w.from is beyond the stream's end, NATS starts the consumer at the end.
 		}
 		select {
 		case w.answers <- a:
@@ -211,7 +213,7 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 
 var errDropped = errors.New("messages of the consumer were dropped on the way")
 
-// decodeEvent converts a consumer's message to an event and increments delivered. It returns errDropped if the
+// decodeEvent converts a consumer's message to an event and increments delivered. It returns errMessagesDropped if the
 // consumer's sequence number has a gap.
 func decodeEvent(m message, delivered *int64) (e catalog.Entry, err error) {
 	_, revision, number := m.delivery()
@@ -229,8 +231,8 @@ func decodeEvent(m message, delivered *int64) (e catalog.Entry, err error) {
 	}, nil
 }
 
-// answerControl replies to a heartbeat or flow-control message. It returns errDropped if the message shows that the
-// consumer sent a different number of messages than were delivered.
+// replyToControlMessage replies to a heartbeat or flow-control message. It returns errMessagesDropped if the message
+// shows that the consumer sent a different number of messages than were delivered.
 func answerControl(conn io.Writer, m message, delivered int64) (err error) {
 	if m.status != statusControl {
 		return fmt.Errorf("the consumer ended with status %d", m.status)
