@@ -26,7 +26,7 @@ func TestParseStatReadsProcPIDStat(t *testing.T) {
 			false,
 		},
 		{
-			"a name made to confuse",
+			"name with parentheses and spaces",
 			"7 (a) R 1 (b c) Z 2 7 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 3 0 42 0 -1 0\n",
 			Stat{PID: 7, Comm: "a) R 1 (b c", State: 'Z', PPID: 2, Threads: 3, Start: 42, RSS: -1, CPU: -1},
 			false,
@@ -38,9 +38,9 @@ func TestParseStatReadsProcPIDStat(t *testing.T) {
 			false,
 		},
 		{"nothing", "", Stat{}, true},
-		{"no end of the name", "7 (a", Stat{}, true},
-		{"brackets the wrong way round", ")(", Stat{}, true},
-		{"cut short", "7 (a) R 1 7 7", Stat{}, true},
+		{"name without a closing parenthesis", "7 (a", Stat{}, true},
+		{"parentheses in reverse order", ")(", Stat{}, true},
+		{"truncated line", "7 (a) R 1 7 7", Stat{}, true},
 		{"a word where a number belongs", "7 (a) R x 7 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 3 0 42 0 -1 0", Stat{}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -118,7 +118,7 @@ func TestParseHostReadsCPUTimesFromProcStat(t *testing.T) {
 			false,
 		},
 		{"no cpu line", "ctxt 1\n", Host{}, true},
-		{"too few times", "cpu 1 2\n", Host{}, true},
+		{"cpu line with too few fields", "cpu 1 2\n", Host{}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := ParseHost([]byte(tt.in))
@@ -143,8 +143,8 @@ func TestParsePressureReadsPSIFile(t *testing.T) {
 		},
 		{"an old kernel's CPU file", "some avg10=0.00 avg60=0.00 avg300=0.00 total=7\n", Pressure{Some: Stall{Total: 7 * time.Microsecond}}, false},
 		{"nothing", "", Pressure{}, true},
-		{"no number", "some avg10=x\n", Pressure{}, true},
-		{"not a number", "some avg10=NaN\n", Pressure{}, true},
+		{"average is not numeric", "some avg10=x\n", Pressure{}, true},
+		{"average is NaN", "some avg10=NaN\n", Pressure{}, true},
 		{"a total of more than 292 years", "some total=18446744073709551615\n", Pressure{}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
