@@ -14,7 +14,7 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-var hasNetem = needs.Need{Name: "netem", Probe: func() error {
+var netemNeed = needs.Need{Name: "netem", Probe: func() error {
 	ns, err := netns.New()
 	if err != nil {
 		return err
@@ -28,7 +28,7 @@ var hasNetem = needs.Need{Name: "netem", Probe: func() error {
 // neighbour 10.9.0.2 to the second.
 func newVethNamespace(t *testing.T) (ns *os.File, index, other int) {
 	t.Helper()
-	needs.Host(t, needs.Root, hasNetem)
+	needs.Host(t, needs.Root, netemNeed)
 	ns, err := netns.New()
 	if err != nil {
 		t.Fatal(err)

@@ -37,21 +37,21 @@ const MaxTable = 16384
 
 // Netlink attributes and constants of netem, from include/uapi/linux/pkt_sched.h.
 const (
-	attrCorr      = 1
-	attrDist      = 2
-	attrReorder   = 3
-	attrCorrupt   = 4
-	attrLoss      = 5
-	attrRate      = 6
-	attrRate64    = 8
-	attrLatency64 = 10
-	attrJitter64  = 11
-	attrSeed      = 14
-	lossGE        = 2
+	attrCorrelation       = 1
+	attrDelayDistribution = 2
+	attrReorder           = 3
+	attrCorrupt           = 4
+	attrLoss              = 5
+	attrRate              = 6
+	attrRate64            = 8
+	attrLatency64         = 10
+	attrJitter64          = 11
+	attrSeed              = 14
+	lossGilbertElliott    = 2
 
 	attrNestedFlag = 1 << 15 // NLA_F_NESTED
 
-	tableScale = 8192 // NETEM_DIST_SCALE: the value that represents 1.0 in a distribution table
+	distributionTableScale = 8192 // NETEM_DIST_SCALE: the value that represents 1.0 in a distribution table
 )
 
 var nativeEndian = binary.NativeEndian // netlink uses native byte order
@@ -97,20 +97,20 @@ func (n Netem) encodeOptions() ([]byte, error) {
 	}
 	attr(attrLatency64, nativeEndian.AppendUint64(nil, uint64(n.Delay)))
 	attr(attrJitter64, nativeEndian.AppendUint64(nil, uint64(sigma)))
-	attr(attrCorr, u32(0, 0, 0))
+	attr(attrCorrelation, u32(0, 0, 0))
 	attr(attrReorder, u32(encodeProbability(n.Reorder), 0))
 	attr(attrCorrupt, u32(encodeProbability(n.Corrupt), 0))
 	attr(attrRate64, nativeEndian.AppendUint64(nil, n.BytesPerSec))
 	attr(attrRate, u32(uint32(min(n.BytesPerSec, math.MaxUint32)), 0, 0, 0))
 	if table != nil {
-		attr(attrDist, table)
+		attr(attrDelayDistribution, table)
 	}
 	if n.GE != nil {
 		g := *n.GE
 		ge := u32(encodeProbability(g.ToBad), encodeProbability(g.ToGood), encodeProbability(1-g.LossBad),
 			encodeProbability(g.LossGood))
 		// prepend the attribute's header: its length and then its type, in little-endian order
-		inner := append(u32(uint32(lossGE)<<16|uint32(4+len(ge))), ge...)
+		inner := append(u32(uint32(lossGilbertElliott)<<16|uint32(4+len(ge))), ge...)
 		if nativeEndian.Uint16([]byte{1, 0}) != 1 {
 			return nil, errors.New("netem: big-endian machines are not supported")
 		}
@@ -141,10 +141,10 @@ func (n Netem) encodeTable() (time.Duration, []byte, error) {
 	for _, p := range points {
 		maxAbs = max(maxAbs, math.Abs(p))
 	}
-	scale := math.Max(1, maxAbs*tableScale/math.MaxInt16)
+	scale := math.Max(1, maxAbs*distributionTableScale/math.MaxInt16)
 	var out []byte
 	for _, p := range points {
-		out = nativeEndian.AppendUint16(out, uint16(int16(math.Round(p/scale*tableScale))))
+		out = nativeEndian.AppendUint16(out, uint16(int16(math.Round(p/scale*distributionTableScale))))
 	}
 	sigma := time.Duration(math.Round(float64(n.Jitter) * scale))
 	if sigma > math.MaxInt32 {
@@ -164,7 +164,7 @@ func decodeOptions(b []byte) (n Netem, seeded bool, err error) {
 	p := func(v uint32) float64 { return float64(v) / math.MaxUint32 }
 	n.Limit, n.Loss, n.Duplicate = nativeEndian.Uint32(b[4:]), p(nativeEndian.Uint32(b[8:])), p(nativeEndian.Uint32(b[16:]))
 	gap := nativeEndian.Uint32(b[12:])
-	return n, seeded, eachAttr(b[head:], func(kind uint16, body []byte) error {
+	return n, seeded, forEachAttr(b[head:], func(kind uint16, body []byte) error {
 		need := map[uint16]int{attrReorder: 4, attrCorrupt: 4, attrRate: 4, attrRate64: 8, attrLatency64: 8, attrJitter64: 8, attrSeed: 8}[kind]
 		if len(body) < need {
 			return fmt.Errorf("netem: attribute %d of %d bytes", kind, len(body))
@@ -188,8 +188,8 @@ func decodeOptions(b []byte) (n Netem, seeded bool, err error) {
 			n.Seed = nativeEndian.Uint64(body)
 			seeded = true
 		case attrLoss:
-			return eachAttr(body, func(kind uint16, body []byte) error {
-				if kind == lossGE && len(body) >= 16 {
+			return forEachAttr(body, func(kind uint16, body []byte) error {
+				if kind == lossGilbertElliott && len(body) >= 16 {
 					v := func(i int) float64 { return p(nativeEndian.Uint32(body[4*i:])) }
 					n.GE = &GE{v(0), v(1), 1 - v(2), v(3)}
 				}
@@ -200,7 +200,7 @@ func decodeOptions(b []byte) (n Netem, seeded bool, err error) {
 	})
 }
 
-func eachAttr(b []byte, f func(kind uint16, body []byte) error) error {
+func forEachAttr(b []byte, f func(kind uint16, body []byte) error) error {
 	for len(b) >= 4 {
 		size := int(nativeEndian.Uint16(b))
 		if size < 4 || size > len(b) {

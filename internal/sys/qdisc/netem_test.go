@@ -54,7 +54,7 @@ func TestFirstDifferenceDetectsChangedSettings(t *testing.T) {
 	}
 }
 
-func TestEncodeOptionsRejectsInvalidSettings(t *testing.T) {
+func TestEncodeOptionsRejectsInvalidNetemSettings(t *testing.T) {
 	for _, n := range []Netem{
 		{Loss: 1.1},
 		{Duplicate: -0.1},
@@ -71,7 +71,7 @@ func TestEncodeOptionsRejectsInvalidSettings(t *testing.T) {
 }
 
 // The kernel computes a delay offset from a table entry t as sigma*t/NETEM_DIST_SCALE. The test does the same.
-func TestEncodeTablePreservesHeavyTail(t *testing.T) {
+func TestEncodedJitterDistributionKeepsLargeOutliers(t *testing.T) {
 	n := Netem{Jitter: time.Millisecond, Table: []float64{-1, 0, 1, 35}}
 	sigma, table, err := n.encodeTable()
 	if err != nil {
@@ -79,7 +79,7 @@ func TestEncodeTablePreservesHeavyTail(t *testing.T) {
 	}
 	for i, want := range n.Table {
 		step := int16(nativeEndian.Uint16(table[2*i:]))
-		got := float64(sigma) * float64(step) / tableScale / float64(n.Jitter)
+		got := float64(sigma) * float64(step) / distributionTableScale / float64(n.Jitter)
 		if math.Abs(got-want) > 0.001 {
 			t.Errorf("point %d is %.4f jitters, want %v", i, got, want)
 		}
