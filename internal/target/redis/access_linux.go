@@ -23,7 +23,7 @@ var loginDirectivePattern = sync.OnceValue(func() *regexp.Regexp {
 
 // listenDirectives returns the configuration lines for the port of a server or a Sentinel. If TLS is enabled, the
 // connections between nodes use TLS too.
-func listenLines(a *access.Access, port int) string {
+func listenDirectives(a *access.Access, port int) string {
 	if !a.HasTLS() {
 		return fmt.Sprint("port ", port)
 	}
@@ -33,26 +33,26 @@ func listenLines(a *access.Access, port int) string {
 
 // loginDirectives returns the configuration lines that make replicas authenticate with the credentials l. The lines
 // also make the server require those credentials, unless conf defines its own.
-func loginLines(l access.Login, conf string) string {
+func loginDirectives(l access.Login, conf string) string {
 	password := cmp.Or(l.Password, l.Token)
-	lines := []string{"masterauth " + quote(password)}
+	lines := []string{"masterauth " + quoteConfigArg(password)}
 	if l.User != "" {
-		lines = append(lines, "masteruser "+quote(l.User))
+		lines = append(lines, "masteruser "+quoteConfigArg(l.User))
 	}
 	switch {
 	case loginDirectivePattern().MatchString(conf):
 	case l.User == "" || l.User == "default":
-		lines = append(lines, "requirepass "+quote(password))
+		lines = append(lines, "requirepass "+quoteConfigArg(password))
 	default:
 		// The default user is disabled but keeps its permissions, which are needed to replay the append-only file.
 		lines = append(lines, "user default off ~* &* +@all",
-			fmt.Sprintf("user %s on #%x ~* &* +@all", quote(l.User), sha256.Sum256([]byte(password))))
+			fmt.Sprintf("user %s on #%x ~* &* +@all", quoteConfigArg(l.User), sha256.Sum256([]byte(password))))
 	}
 	return strings.Join(lines, "\n")
 }
 
-// quote escapes text so that it is a single argument in a configuration file.
-func quote(text string) string {
+// quoteConfigArg escapes text so that it is a single argument in a configuration file.
+func quoteConfigArg(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace(text) + `"`
 }
 

@@ -17,9 +17,9 @@ import (
 // handoverTimeout bounds how long FAILOVER pauses writes while the new primary catches up.
 const handoverTimeout = 1500 * time.Millisecond
 
-// adminCommands sends administrative commands to a node. An error reply becomes a [*cluster.Rejection], unless the
+// sendAdminCommands sends administrative commands to a node. An error reply becomes a [*cluster.Rejection], unless the
 // server is only busy.
-func (t *Server) adminCommands(
+func (t *Server) sendAdminCommands(
 	ctx context.Context, n *cluster.Node, port int, commands ...[]string,
 ) ([]resp.Reply, error) {
 	replies, err := t.probe.query(ctx, n, port, commands...)
@@ -35,8 +35,8 @@ func (t *Server) adminCommands(
 	return replies, err
 }
 
-// info returns the fields of a section of INFO.
-func (t *Server) info(ctx context.Context, n *cluster.Node, section string) (map[string]string, error) {
+// queryInfo returns the fields of a section of INFO.
+func (t *Server) queryInfo(ctx context.Context, n *cluster.Node, section string) (map[string]string, error) {
 	r, err := t.probe.query(ctx, n, serverPort, []string{"INFO", section})
 	fields := map[string]string{}
 	for line := range strings.Lines(r[0].Text) {
@@ -58,10 +58,10 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 	if t.Shards() > 1 {
 		return t.clusterFailover(ctx, to, shard)
 	}
-	ip := t.host(to)
+	ip := t.announcedHost(to)
 	port := strconv.Itoa(serverPort)
 	epoch := leader.Status(ctx).Term + 1
-	_, err = t.adminCommands(ctx, leader, serverPort,
+	_, err = t.sendAdminCommands(ctx, leader, serverPort,
 		[]string{"FAILOVER", "TO", ip, port, "TIMEOUT", strconv.FormatInt(handoverTimeout.Milliseconds(), 10)})
 	if err != nil {
 		return err
@@ -78,13 +78,13 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 			from = leader
 		}
 		hello := fmt.Sprintf("%s,%d,%s,%d,%s,%s,%s,%[4]d",
-			t.host(from), sentinelPort, sentinelID(from), epoch, groupName, ip, port)
+			t.announcedHost(from), sentinelPort, sentinelID(from), epoch, groupName, ip, port)
 		// Errors are ignored: a node that does not respond gets the update from the other Sentinels.
-		_, _ = t.adminCommands(ctx, p, sentinelPort, []string{"PUBLISH", "__sentinel__:hello", hello})
+		_, _ = t.sendAdminCommands(ctx, p, sentinelPort, []string{"PUBLISH", "__sentinel__:hello", hello})
 		if p != to {
-			_, _ = t.adminCommands(ctx, p, serverPort, []string{"REPLICAOF", ip, port})
+			_, _ = t.sendAdminCommands(ctx, p, serverPort, []string{"REPLICAOF", ip, port})
 		}
-		_, _ = t.adminCommands(ctx, p, serverPort, []string{"CONFIG", "REWRITE"})
+		_, _ = t.sendAdminCommands(ctx, p, serverPort, []string{"CONFIG", "REWRITE"})
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (t *Server) awaitDemotion(ctx context.Context, n *cluster.Node) error {
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for ; ctx.Err() == nil; <-tick.C {
-		switch f, _ := t.info(ctx, n, "replication"); {
+		switch f, _ := t.queryInfo(ctx, n, "replication"); {
 		case f["master_failover_state"] != "no-failover":
 		case f["role"] == "master":
 			return errors.New("FAILOVER was aborted: the replica did not catch up")
@@ -135,7 +135,7 @@ func (t *Server) updateSentinels(ctx context.Context, members []*cluster.Node, r
 		commands = append(commands, []string{"SENTINEL", "RESET", groupName})
 	}
 	for _, p := range members {
-		if _, failed := t.adminCommands(ctx, p, sentinelPort, commands...); failed != nil &&
+		if _, failed := t.sendAdminCommands(ctx, p, sentinelPort, commands...); failed != nil &&
 			p.Membership() != cluster.Down {
 			return failed
 		}
@@ -146,10 +146,10 @@ func (t *Server) updateSentinels(ctx context.Context, members []*cluster.Node, r
 // MemberNames implements [cluster.Reconfigurable]. It returns n and the nodes whose Sentinels are known to n's
 // Sentinel.
 func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
-	r, err := t.adminCommands(ctx, n, sentinelPort, []string{"SENTINEL", "SENTINELS", groupName})
+	r, err := t.sendAdminCommands(ctx, n, sentinelPort, []string{"SENTINEL", "SENTINELS", groupName})
 	names := []string{n.Name()}
 	for _, one := range r[0].List {
-		names = append(names, nodeAt(n.Replicas(), fieldMap(one)["ip"]))
+		names = append(names, nodeNameForHost(n.Replicas(), replyToMap(one)["ip"]))
 	}
 	for _, p := range n.Peers() { // After a reset, a Sentinel lists no peers for up to 2 s.
 		if err == nil && p.Membership() == cluster.Member && p.Running() && !slices.Contains(names, p.Name()) {
@@ -175,14 +175,14 @@ var maintenanceOps = map[cluster.Maintenance]struct {
 
 // Maintain implements [cluster.Maintained].
 func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
-	_, err := t.adminCommands(ctx, n, serverPort, maintenanceOps[op].command)
+	_, err := t.sendAdminCommands(ctx, n, serverPort, maintenanceOps[op].command)
 	return err
 }
 
 // Marker implements [cluster.Maintained]. It returns how often the operation op has run. Redis counts an operation when
 // it begins, so Marker returns an error if the operation is still running or has failed.
 func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
-	f, err := t.info(ctx, n, "persistence")
+	f, err := t.queryInfo(ctx, n, "persistence")
 	if err != nil {
 		return cluster.Marker{}, err
 	}
@@ -199,7 +199,7 @@ func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Mainten
 func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
 	config := t.Nodes.Started(n.Name(), t.Config)
 	r, err := t.probe.query(ctx, n, serverPort, []string{"CONFIG", "GET", "appendfsync", "min-replicas-*"})
-	if have := fieldMap(r[0]); config[settingConf] == "" {
+	if have := replyToMap(r[0]); config[settingConf] == "" {
 		config[settingFsync] = have["appendfsync"]
 		config[settingMinReplicas] = have["min-replicas-to-write"]
 		config[settingReplicaLag] = have["min-replicas-max-lag"] + "s"

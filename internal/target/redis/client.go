@@ -25,10 +25,10 @@ const Protocol = "redis"
 // Options that a target passes to its clients; see cluster.Speaker. Without any options, a client needs only the
 // commands GET, SET, APPEND and DEL, and EVAL for compare-and-set.
 const (
-	optSentinel = "sentinel" // the port of each node's Sentinel, which clients ask for the primary
-	optWait     = settingWait
-	optWaitTime = settingWaitTimeout
-	optReads    = settingReads
+	optSentinel    = "sentinel" // the port of each node's Sentinel, which clients ask for the primary
+	optWait        = settingWait
+	optWaitTimeout = settingWaitTimeout
+	optReads       = settingReads
 )
 
 // BehindProxy adapts any target's client options to a proxy endpoint, which forwards only data operations.
@@ -48,17 +48,17 @@ func NewDialer() *client.Dialer { return &client.Dialer{New: newCaller} }
 
 // A caller sends operations to servers.
 type caller struct {
-	to        workload.Cluster
-	conns     client.Conns
-	sentinels client.Conns
-	sendBuf   []byte
-	consumer  string // this client's name in a consumer group
+	to            workload.Cluster
+	conns         client.Conns
+	sentinelConns client.Conns
+	sendBuf       []byte
+	consumerName  string // this client's name in a consumer group
 
 	sentinelPort string // "" if there are no Sentinels
 	waitReplicas string // the number of replicas that a write waits for; "" to send no WAIT
 	waitTimeout  time.Duration
 	// nodeAddrs holds the addresses of all nodes. If replicaReads is set, the next read tries the first address.
-	nodes        []string
+	nodeAddrs    []string
 	replicaReads bool // whether reads go to replicas
 
 	anyEndpoint bool // true if the workload's "endpoints" is not "leader"
@@ -68,26 +68,26 @@ type caller struct {
 
 	// slotRanges holds the slot range of each shard. It is nil unless the servers are a Redis Cluster; see
 	// [OptionSlots].
-	layout plan.Slots
+	slotRanges plan.Slots
 	// movedSlots maps each slot that a MOVED reply has redirected to the address of its new owner.
 	movedSlots map[int]string
 }
 
 func newCaller(to workload.Cluster) (client.Caller, error) {
-	c := &caller{to: to, sentinelPort: to.Options[optSentinel], layout: slotsOf(to), movedSlots: map[int]string{}}
-	c.consumer = "c" + strconv.FormatInt(consumerCount.Add(1), 10)
-	c.conns = newConns(to.Access, to.Connect)
-	c.sentinels.Connect = to.Access.Dial(to.Connect)
+	c := &caller{to: to, sentinelPort: to.Options[optSentinel], slotRanges: slotRangesFromOptions(to), movedSlots: map[int]string{}}
+	c.consumerName = "c" + strconv.FormatInt(consumerCount.Add(1), 10)
+	c.conns = newAuthenticatedConns(to.Access, to.Connect)
+	c.sentinelConns.Connect = to.Access.Dial(to.Connect)
 	leader := to.Prefer == "" || to.Prefer == "leader"
 	c.anyEndpoint = !leader
 	for _, e := range to.Endpoints {
-		c.nodes = append(c.nodes, e.Addr)
+		c.nodeAddrs = append(c.nodeAddrs, e.Addr)
 	}
 	c.replicaReads = leader && to.Options[optReads] == readsFromReplica && !to.Final
 	if n := to.Options[optWait]; n != "" && n != "0" {
 		var err error
-		if c.waitTimeout, err = time.ParseDuration(to.Options[optWaitTime]); err != nil {
-			return nil, fmt.Errorf("%s: %w", optWaitTime, err)
+		if c.waitTimeout, err = time.ParseDuration(to.Options[optWaitTimeout]); err != nil {
+			return nil, fmt.Errorf("%s: %w", optWaitTimeout, err)
 		}
 		c.waitReplicas = n
 	}
@@ -95,7 +95,7 @@ func newCaller(to workload.Cluster) (client.Caller, error) {
 }
 
 // Close implements [client.Caller].
-func (c *caller) Close() error { return errors.Join(c.conns.Close(), c.sentinels.Close()) }
+func (c *caller) Close() error { return errors.Join(c.conns.Close(), c.sentinelConns.Close()) }
 
 // IsOpen implements [client.Opener].
 func (c *caller) IsOpen(addr string) bool { return c.conns.IsOpen(addr) }
@@ -108,7 +108,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 // Spreads implements [client.Spreader]. It reports whether req is a read from a replica, or has a key whose slot has
 // moved.
 func (c *caller) Spreads(req history.Request) bool {
-	return (c.replicaReads && req.Kind == history.Get) || c.movedTo(req.Key) != ""
+	return (c.replicaReads && req.Kind == history.Get) || c.movedSlotAddr(req.Key) != ""
 }
 
 // Encode implements [client.Simple].
@@ -132,7 +132,7 @@ func (*caller) Decode(req history.Request, in *bufio.Reader) (history.Reply, err
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	switch {
-	case c.layout != nil:
+	case c.slotRanges != nil:
 		return c.callCluster(ctx, addr, deadline, req)
 	case c.Spreads(req):
 		return c.readFromReplica(ctx, addr, deadline, req)
@@ -140,7 +140,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		return client.Attempt{Result: client.Moved, To: c.primary, Err: errors.New("a replica")}
 	}
 	a := c.send(ctx, addr, deadline, req)
-	if a.Result == client.Moved && slices.Contains(c.nodes, a.To) {
+	if a.Result == client.Moved && slices.Contains(c.nodeAddrs, a.To) {
 		c.primary = a.To
 	} else if a.Result != client.Answered && c.primary == addr {
 		c.primary = ""
@@ -152,8 +152,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 func (c *caller) readFromReplica(
 	ctx context.Context, primary string, deadline time.Time, req history.Request,
 ) client.Attempt {
-	for range c.nodes {
-		addr := c.nodes[0]
+	for range c.nodeAddrs {
+		addr := c.nodeAddrs[0]
 		if addr != primary {
 			a := c.send(ctx, addr, deadline, req)
 			if a.Result == client.Answered || a.Result == client.Maybe {
@@ -162,19 +162,19 @@ func (c *caller) readFromReplica(
 				return a
 			}
 		}
-		c.nodes = append(c.nodes[1:], addr)
+		c.nodeAddrs = append(c.nodeAddrs[1:], addr)
 	}
 	return c.send(ctx, primary, deadline, req)
 }
 
 // send sends one operation to one server.
 func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	return c.exchange(ctx, addr, deadline, req, false)
+	return c.sendWithAsking(ctx, addr, deadline, req, false)
 }
 
 // sendWithAsking is like send. If asking is true, it first sends the ASKING command, as the target of an ASK redirect
 // requires.
-func (c *caller) exchange(
+func (c *caller) sendWithAsking(
 	ctx context.Context, addr string, deadline time.Time, req history.Request, asking bool,
 ) client.Attempt {
 	var r, acks resp.Reply
@@ -218,7 +218,7 @@ func (c *caller) encode(b []byte, req history.Request) []byte {
 	case req.Kind.KeyValue():
 		return resp.AppendRequest(b, req, "EVAL", casScript, "1")
 	case req.Kind.In(catalog.Queue):
-		return resp.AppendCommand(b, queueCommand(req, c.consumer)...)
+		return resp.AppendCommand(b, queueCommand(req, c.consumerName)...)
 	case catalog.IsLease(req.Kind):
 		return resp.AppendCommand(b, leaseCommand(req)...)
 	}
@@ -286,9 +286,9 @@ func (c *caller) failedAttempt(
 // findPrimary asks a replica, or the Sentinel on its node, for the primary's address. It returns "" if the primary is
 // unknown.
 func (c *caller) findPrimary(ctx context.Context, addr string, deadline time.Time) string {
-	ask := c.askRole
+	ask := c.queryPrimaryViaRole
 	if c.sentinelPort != "" {
-		ask = c.askSentinel
+		ask = c.queryPrimaryViaSentinel
 	}
 	to, _ := ask(ctx, addr, deadline)
 	return to
@@ -297,18 +297,18 @@ func (c *caller) findPrimary(ctx context.Context, addr string, deadline time.Tim
 // Leaders implements [client.Asker]. A server counts as the primary only if the Sentinel on its node agrees, because a
 // former primary accepts writes until it learns that it was replaced.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
-	if c.layout != nil {
+	if c.slotRanges != nil {
 		return c.clusterLeaders(ctx, addr, deadline)
 	}
-	primary, err := c.askRole(ctx, addr, deadline)
+	primary, err := c.queryPrimaryViaRole(ctx, addr, deadline)
 	if c.sentinelPort != "" && (primary == addr || errors.Is(err, client.ErrNoRoles)) {
-		primary, err = c.askSentinel(ctx, addr, deadline)
+		primary, err = c.queryPrimaryViaSentinel(ctx, addr, deadline)
 	}
 	return []string{primary}, err
 }
 
-// askRole asks a server for its primary's address, which may be its own.
-func (c *caller) askRole(ctx context.Context, addr string, deadline time.Time) (string, error) {
+// queryPrimaryViaRole asks a server for its primary's address, which may be its own.
+func (c *caller) queryPrimaryViaRole(ctx context.Context, addr string, deadline time.Time) (string, error) {
 	var r resp.Reply
 	_, err := c.conns.Ask(ctx, addr, deadline, resp.AppendCommand(nil, "ROLE"), resp.Into(&r))
 	switch {
@@ -324,17 +324,17 @@ func (c *caller) askRole(ctx context.Context, addr string, deadline time.Time) (
 	return "", client.ErrNoRoles
 }
 
-// askSentinel asks the Sentinel on addr's node for the primary's address.
-func (c *caller) askSentinel(ctx context.Context, addr string, deadline time.Time) (string, error) {
+// queryPrimaryViaSentinel asks the Sentinel on addr's node for the primary's address.
+func (c *caller) queryPrimaryViaSentinel(ctx context.Context, addr string, deadline time.Time) (string, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", err
 	}
 	at := net.JoinHostPort(host, c.sentinelPort)
 	var r resp.Reply
-	_, err = c.sentinels.Ask(ctx, at, deadline,
+	_, err = c.sentinelConns.Ask(ctx, at, deadline,
 		resp.AppendCommand(nil, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName), resp.Into(&r))
-	c.sentinels.Drop(at) // Sentinels are rarely queried, so the connection is not kept.
+	c.sentinelConns.Drop(at) // Sentinels are rarely queried, so the connection is not kept.
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("query Sentinel for the primary: %w", err)

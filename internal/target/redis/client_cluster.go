@@ -20,18 +20,18 @@ import (
 // client tracks the primary of each shard, and the caller tracks individual slots that a MOVED reply has redirected.
 const OptionSlots = "slots"
 
-// slotsOf returns the slot ranges in the client options, or nil if the servers are not a Redis Cluster.
-func slotsOf(to workload.Cluster) (s plan.Slots) {
+// slotRangesFromOptions returns the slot ranges in the client options, or nil if the servers are not a Redis Cluster.
+func slotRangesFromOptions(to workload.Cluster) (s plan.Slots) {
 	// The option is either absent or valid JSON from Slots.String, so the error can be ignored.
 	_ = json.Unmarshal([]byte(to.Options[OptionSlots]), &s)
 	return s
 }
 
 // ShardOf implements [client.Sharder].
-func (c *caller) ShardOf(key string, _ int) int { return c.layout.Shard(slots.Of(key)) }
+func (c *caller) ShardOf(key string, _ int) int { return c.slotRanges.Shard(slots.Of(key)) }
 
 // movedSlotAddr returns the address of the node to which a key's slot has moved, or "" if the slot has not moved.
-func (c *caller) movedTo(key string) string {
+func (c *caller) movedSlotAddr(key string) string {
 	if len(c.movedSlots) == 0 {
 		return ""
 	}
@@ -55,7 +55,7 @@ func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Tim
 		c.movedSlots[slot] = a.To
 	default: // This is an ASK redirect: the slot is migrating, and the redirect applies only to this key.
 		to := a.To
-		a = c.exchange(ctx, to, deadline, req, true)
+		a = c.sendWithAsking(ctx, to, deadline, req, true)
 		a.From = to
 		a.Broken = false // The node at addr did respond, so it must not be marked as broken.
 		if a.Result == client.Moved {
@@ -95,9 +95,9 @@ func (c *caller) clusterLeaders(ctx context.Context, addr string, deadline time.
 	if err != nil {
 		return nil, err
 	}
-	leaders := make([]string, len(c.layout))
+	leaders := make([]string, len(c.slotRanges))
 	for shard := range leaders {
-		owner := view.owner(c.layout, shard)
+		owner := view.shardPrimary(c.slotRanges, shard)
 		for _, e := range c.to.Endpoints {
 			if owner != nil && !owner.failed && strings.HasPrefix(c.to.CurrentAddr(e.Addr), owner.host+":") {
 				leaders[shard] = e.Addr

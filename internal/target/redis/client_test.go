@@ -18,7 +18,7 @@ import (
 // A fakeServer replies to each command with the raw protocol text in answers. An empty text closes the connection.
 type fakeServer struct {
 	ln      net.Listener
-	answers map[string]string
+	replies map[string]string
 
 	mu            sync.Mutex
 	requestCounts map[string]int
@@ -32,7 +32,7 @@ func newFakeServer(t *testing.T, answers map[string]string) *fakeServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fakeServer{ln: ln, answers: answers, requestCounts: map[string]int{}}
+	f := &fakeServer{ln: ln, replies: answers, requestCounts: map[string]int{}}
 	var wg sync.WaitGroup
 	ctx, cancel := context.WithCancel(context.Background())
 	wg.Go(func() {
@@ -60,7 +60,7 @@ func (f *fakeServer) serve(conn net.Conn) {
 		name := r.List[0].Text
 		f.mu.Lock()
 		f.requestCounts[name]++
-		answer, ok := f.answers[name]
+		answer, ok := f.replies[name]
 		ok = ok && (f.refuseAfter == 0 || f.requestCounts[name] <= f.refuseAfter)
 		f.mu.Unlock()
 		if !ok {
@@ -75,7 +75,7 @@ func (f *fakeServer) serve(conn net.Conn) {
 	}
 }
 
-func (f *fakeServer) count(name string) int {
+func (f *fakeServer) requestCount(name string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.requestCounts[name]
@@ -124,7 +124,7 @@ var (
 	casRequest = history.Request{Kind: history.CAS, Key: "k", Expect: "v", Value: "w"}
 )
 
-func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
+func TestErrorReplyDeterminesOutcomeAndWhetherClientRetries(t *testing.T) {
 	for _, tt := range []struct {
 		answer string
 		want   history.Outcome
@@ -154,13 +154,13 @@ func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
 		f.refuseAfter = 2 // End the retries here, because a deadline could end them in the middle of an attempt.
 		f.mu.Unlock()
 		rep := doWithTimeout(t, dial(t, workload.Cluster{}, f.addr()), time.Minute, putRequest)
-		if n := f.count("SET"); rep.Outcome != tt.want || n > 1 != tt.again {
+		if n := f.requestCount("SET"); rep.Outcome != tt.want || n > 1 != tt.again {
 			t.Errorf("%q: outcome %s after %d tries (%v), want %s", tt.answer, rep.Outcome, n, rep.Err, tt.want)
 		}
 	}
 }
 
-func TestOnlyCASFailsOnServerWithoutEval(t *testing.T) {
+func TestOnlyCompareAndSetFailsOnServerWithoutEval(t *testing.T) {
 	f := newFakeServer(t, map[string]string{"SET": "+OK", "GET": "$1\r\nv", "APPEND": ":2", "DEL": ":1"})
 	c := dial(t, workload.Cluster{}, f.addr())
 	for _, req := range []history.Request{putRequest, getRequest, {Kind: history.Append, Key: "k", Value: "+a"}, {Kind: history.Delete, Key: "k"}, {Kind: history.Delete, Key: "k", Value: "x"}} {
@@ -212,7 +212,7 @@ func TestWriteToReplicaIsRedirectedToPrimary(t *testing.T) {
 			}
 		}
 	}
-	if n := replica.count("SET"); n != 1 {
+	if n := replica.requestCount("SET"); n != 1 {
 		t.Errorf("the replica got %d writes, want one of the client that names it", n)
 	}
 }
@@ -229,7 +229,7 @@ func TestClientUsesPrimaryThatSentinelReports(t *testing.T) {
 			t.Errorf("put: %+v", rep)
 		}
 	}
-	if n, asked := old.count("SET"), sentinel.count("SENTINEL"); n != 0 || asked > 2 {
+	if n, asked := old.requestCount("SET"), sentinel.requestCount("SENTINEL"); n != 0 || asked > 2 {
 		t.Errorf("the old primary got %d writes, the sentinel %d questions; want 0, and one for each node", n, asked)
 	}
 	// Use a new map, because the first client still reads the old map.

@@ -15,8 +15,8 @@ import (
 	"brownout/internal/target/resp"
 )
 
-// busPort is the port of the cluster bus, over which the nodes gossip.
-const busPort = serverPort + 10000
+// clusterBusPort is the port of the cluster bus, over which the nodes gossip.
+const clusterBusPort = serverPort + 10000
 
 // initialNodesConf returns the nodes.conf for a node's first start, so that no command is needed to form the cluster.
 // The first nodes are the primaries, and the others are assigned to them as replicas, round robin.
@@ -25,7 +25,7 @@ func initialNodesConf(n *cluster.Node, layout plan.Slots) []byte {
 	all := n.Replicas()
 	for i, p := range all {
 		shard := i % len(layout)
-		fmt.Fprintf(&b, "%s %s@%d ", sentinelID(p), p.Addr(serverPort), busPort)
+		fmt.Fprintf(&b, "%s %s@%d ", sentinelID(p), p.Addr(serverPort), clusterBusPort)
 		if p == n {
 			b.WriteString("myself,")
 		}
@@ -48,7 +48,7 @@ func (t *Server) clusterFailover(ctx context.Context, to *cluster.Node, shard in
 	if to.Status(ctx).Shard(shard).Absent {
 		return &cluster.Rejection{Message: fmt.Sprintf("%s is no replica of shard %d", to.Name(), shard)}
 	}
-	if _, err := t.adminCommands(ctx, to, serverPort, []string{"CLUSTER", "FAILOVER"}); err != nil {
+	if _, err := t.sendAdminCommands(ctx, to, serverPort, []string{"CLUSTER", "FAILOVER"}); err != nil {
 		return err
 	}
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -64,7 +64,7 @@ func (t *Server) clusterFailover(ctx context.Context, to *cluster.Node, shard in
 func (a *Probe) Slots() plan.Slots {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.layout
+	return a.slotRanges
 }
 
 // ClusterStatus queries a node of a Redis Cluster. It also returns the reply to CLUSTER NODES.
@@ -82,10 +82,10 @@ func (a *Probe) ClusterStatus(ctx context.Context, n *cluster.Node, port int) (c
 		return cluster.Status{}, nodes, err
 	}
 	a.mu.Lock()
-	if a.layout == nil {
-		a.layout = view.layout()
+	if a.slotRanges == nil {
+		a.slotRanges = view.shardLayout()
 	}
-	layout := a.layout
+	layout := a.slotRanges
 	a.mu.Unlock()
 	if layout == nil {
 		return cluster.Status{}, nodes, errors.New("some slots of the Redis Cluster have no owner " +
@@ -108,10 +108,10 @@ func (t topology) status(n *cluster.Node, layout plan.Slots, role resp.Reply) cl
 	}
 	for shard := range layout {
 		shardStatus := cluster.ShardStatus{Applied: uint64(max(offset, 0))}
-		owner := cmp.Or(t.owner(layout, shard), &member{id: "none", failed: true})
+		owner := cmp.Or(t.shardPrimary(layout, shard), &clusterNode{id: "none", failed: true})
 		shardStatus.Term = owner.epoch
 		if !owner.failed {
-			shardStatus.Leader = nodeAt(n.Replicas(), owner.host)
+			shardStatus.Leader = nodeNameForHost(n.Replicas(), owner.host)
 		}
 		switch {
 		case owner == t.self:

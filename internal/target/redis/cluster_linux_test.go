@@ -19,7 +19,7 @@ import (
 func TestExternalClientsFollowAFailover(t *testing.T) {
 	for _, k := range []kind.Kind{Kind, ValkeyKind} {
 		t.Run(k.Name, func(t *testing.T) {
-			needs.Host(t, needs.Root, needFlavour(flavours[k.Name]))
+			needs.Host(t, needs.Root, needServerVariant(serverVariants[k.Name]))
 			ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 			defer cancel()
 			target, err := Open(plan.Target{Kind: k.Name, Config: map[string]string{"down_after": "500ms"}}, "")

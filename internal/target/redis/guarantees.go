@@ -18,9 +18,9 @@ var durabilityOverridePattern = sync.OnceValue(func() *regexp.Regexp {
 		`|^\s*maxmemory-policy\s+allkeys`)
 })
 
-// guarantees returns a function that computes the guarantees of Redis or Valkey. It follows the documentation of
+// newGuaranteesFunc returns a function that computes the guarantees of Redis or Valkey. It follows the documentation of
 // Sentinel, WAIT and persistence, which is the same for both stores.
-func guarantees(store string) func(map[string]string, int) run.Guarantees {
+func newGuaranteesFunc(store string) func(map[string]string, int) run.Guarantees {
 	return func(config map[string]string, nodes int) run.Guarantees {
 		g := keyValueGuarantees(store, config, nodes)
 		// Queues, streams and leases need only durable writes, so they inherit the durability guarantee.
@@ -60,6 +60,6 @@ func keyValueGuarantees(store string, config map[string]string, nodes int) run.G
 
 // failoverTime returns the time allowed for a failover. It covers one failed attempt, after which Sentinel waits twice
 // failover_timeout before it retries.
-func failover(config map[string]string) time.Duration {
+func failoverTime(config map[string]string) time.Duration {
 	return kind.Duration(config, settingDownAfter) + 2*kind.Duration(config, settingFailoverTimeout)
 }

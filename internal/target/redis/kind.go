@@ -15,21 +15,21 @@ import (
 var Kind = kind.Kind{
 	Name: "redis", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Redis 7 or later: a primary with replicas and Sentinel, or with shards a cluster",
-	Settings: settings, Check: checkSettings, Guarantees: guarantees("Redis"), Failover: failover,
-	Actions: actions, Fixed: fixedSettings, Workloads: workloads, Logins: logins, Refuses: whyActionUnsupported,
+	Settings: settings, Check: checkSettings, Guarantees: newGuaranteesFunc("Redis"), Failover: failoverTime,
+	Actions: actions, Fixed: fixedSettings, Workloads: workloads, Logins: authForms, Refuses: whyActionUnsupported,
 }
 
 // ValkeyKind is Valkey, a fork of Redis that is run and queried in the same way.
 var ValkeyKind = kind.Kind{
 	Name: "valkey", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Valkey 8 or later: a primary with replicas and Sentinel, or with shards a cluster",
-	Settings: settings, Check: checkSettings, Guarantees: guarantees("Valkey"), Failover: failover,
-	Actions: actions, Fixed: fixedSettings, Workloads: workloads, Logins: logins, Refuses: whyActionUnsupported,
+	Settings: settings, Check: checkSettings, Guarantees: newGuaranteesFunc("Valkey"), Failover: failoverTime,
+	Actions: actions, Fixed: fixedSettings, Workloads: workloads, Logins: authForms, Refuses: whyActionUnsupported,
 }
 
 var workloads = []string{catalog.Lease, catalog.Stream, catalog.Queue}
 
-var logins = []string{kind.Password, kind.UserPassword, kind.Token}
+var authForms = []string{kind.Password, kind.UserPassword, kind.Token}
 
 var actions = []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact}
 
@@ -146,27 +146,27 @@ func checkSettings(config map[string]string) (out []kind.Mistake) {
 				Msg:     fmt.Sprintf("%s: must be whole seconds", config[settingReplicaLag]),
 			})
 	}
-	return append(out, checkCluster(config)...)
+	return append(out, checkClusterSettings(config)...)
 }
 
 func isClustered(config map[string]string) bool { return plan.Target{Config: config}.Shards() > 1 }
 
-func checkCluster(config map[string]string) (out []kind.Mistake) {
-	bad := func(setting, msg, hint string) {
+func checkClusterSettings(config map[string]string) (out []kind.Mistake) {
+	addError := func(setting, msg, hint string) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: msg, Hint: hint})
 	}
 	switch {
 	case !isClustered(config):
 		if regexp.MustCompile(`(?im)^\s*cluster-enabled\s+"?yes`).MatchString(config[settingConf]) {
-			bad(settingConf, "cluster-enabled needs the setting shards",
+			addError(settingConf, "cluster-enabled needs the setting shards",
 				"add shards: 3 to config; brownout show redis-cluster-failover prints an example")
 		}
 	case config[settingAnnounce] == announceHostname:
-		bad(settingAnnounce, "the nodes of a Redis Cluster know each other by IP address", "remove announce")
+		addError(settingAnnounce, "the nodes of a Redis Cluster know each other by IP address", "remove announce")
 	case config[settingReads] == readsFromReplica:
-		bad(settingReads, "the clients of a Redis Cluster read from its primaries", "remove reads")
+		addError(settingReads, "the clients of a Redis Cluster read from its primaries", "remove reads")
 	case config[settingFailoverTimeout] != "" && config[settingFailoverTimeout] != defaultFailoverTimeout:
-		bad(settingFailoverTimeout, "a Redis Cluster has no Sentinel",
+		addError(settingFailoverTimeout, "a Redis Cluster has no Sentinel",
 			"remove it; down_after sets cluster-node-timeout")
 	}
 	return out

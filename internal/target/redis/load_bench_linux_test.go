@@ -29,7 +29,7 @@ const (
 // BenchmarkLoadGenerator compares the load generator's CPU time per operation, including the writing of history.jsonl,
 // with that of redis-benchmark. The two run alternately against one server.
 func BenchmarkLoadGenerator(b *testing.B) {
-	needs.Host(b, needFlavour(flavours[Kind.Name]), needs.Program("redis-benchmark"))
+	needs.Host(b, needServerVariant(serverVariants[Kind.Name]), needs.Program("redis-benchmark"))
 	port := serveOnLoopback(b)
 	var ours, theirs, ratios []float64
 	for b.Loop() {
@@ -79,9 +79,9 @@ func runLoadGenerator(b *testing.B, port string) (int64, error) {
 }
 
 func runRedisBenchmark(b *testing.B, port string) (int64, error) {
-	const each = 50_000
-	return 2 * each, exec.CommandContext(b.Context(), "redis-benchmark", "-h", "127.0.0.1", "-p", port, "-q",
-		"-t", "set,get", "-n", strconv.Itoa(each), "-c", strconv.Itoa(benchClients), "-d", strconv.Itoa(benchValueSize),
+	const requestsPerCommand = 50_000
+	return 2 * requestsPerCommand, exec.CommandContext(b.Context(), "redis-benchmark", "-h", "127.0.0.1", "-p", port, "-q",
+		"-t", "set,get", "-n", strconv.Itoa(requestsPerCommand), "-c", strconv.Itoa(benchClients), "-d", strconv.Itoa(benchValueSize),
 		"-r", strconv.Itoa(benchKeys)).Run()
 }
 

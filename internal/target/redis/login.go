@@ -15,7 +15,7 @@ import (
 )
 
 // newAuthenticatedConns returns a set of connections that use the TLS settings and the credentials in a.
-func newConns(a *access.Access, base access.DialFunc) client.Conns {
+func newAuthenticatedConns(a *access.Access, base access.DialFunc) client.Conns {
 	if a == nil {
 		return client.Conns{Connect: base}
 	}
@@ -46,11 +46,11 @@ func logIn(a *access.Access, conn *client.Conn) error {
 	case strings.HasPrefix(text, "err wrong number"):
 		return &access.RefusedError{What: addr + " has no users", Remedy: "remove target.auth.user"}
 	}
-	return cmp.Or(asRefusal(a, addr, r), errors.New(r.Text))
+	return cmp.Or(asAccessRefusal(a, addr, r), errors.New(r.Text))
 }
 
-// asRefusal returns an [access.RefusedError] if r rejects the login or denies a permission, and nil otherwise.
-func asRefusal(a *access.Access, addr string, r resp.Reply) error {
+// asAccessRefusal returns an [access.RefusedError] if r rejects the login or denies a permission, and nil otherwise.
+func asAccessRefusal(a *access.Access, addr string, r resp.Reply) error {
 	word, _, _ := strings.Cut(r.Text, " ")
 	switch {
 	case r.Kind != '-':
@@ -80,7 +80,7 @@ func explainTLSMismatch(ctx context.Context, a *access.Access, base access.DialF
 	var r resp.Reply
 	_, failed := plain.Ask(ctx, addr, time.Now().Add(plaintextPingTimeout), resp.AppendCommand(nil, "PING"),
 		resp.Into(&r))
-	if failed == nil && (r.Text == "PONG" || asRefusal(a, addr, r) != nil) {
+	if failed == nil && (r.Text == "PONG" || asAccessRefusal(a, addr, r) != nil) {
 		return access.TLSUnsupported(addr)
 	}
 	return err
@@ -102,5 +102,5 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	if strings.Contains(r.Text, "'ping'") {
 		return nil
 	}
-	return asRefusal(c.to.Access, addr, r)
+	return asAccessRefusal(c.to.Access, addr, r)
 }

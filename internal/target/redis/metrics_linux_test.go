@@ -30,7 +30,7 @@ slave1:ip=10.77.0.3,port=6379,state=online,offset=500,lag=0
 master_repl_offset:500
 `
 
-func TestParseInfoMetrics(t *testing.T) {
+func TestInfoReplyIsParsedIntoMetrics(t *testing.T) {
 	want := map[string]float64{
 		run.KVClients: 3, run.KVCommands: 70, run.KVFailures: 4, run.RedisMemory: 1000, run.RedisBlocked: 1,
 		run.RedisReplicas: 2, run.RedisSyncs: 2,

@@ -25,8 +25,8 @@ type Probe struct {
 	idle map[string][]*client.Conns
 	// clustered records, by node name, whether a node is part of a Redis Cluster. A node has no entry until that is
 	// known.
-	clustered map[string]bool
-	layout    plan.Slots // the cluster's slot ranges; set once
+	clustered  map[string]bool
+	slotRanges plan.Slots // the cluster's slot ranges; set once
 }
 
 // query sends pipelined commands to a port of a node and returns the replies.
@@ -53,7 +53,7 @@ func (a *Probe) query(ctx context.Context, n *cluster.Node, port int, commands .
 		err = explainTLSMismatch(ctx, n.Access(), inside.Dialer(n), addr, err)
 	}
 	for _, r := range answers {
-		err = cmp.Or(asRefusal(n.Access(), addr, r), err)
+		err = cmp.Or(asAccessRefusal(n.Access(), addr, r), err)
 	}
 	return answers, err
 }
@@ -70,7 +70,7 @@ func (a *Probe) takeConn(n *cluster.Node, port int) (conns *client.Conns, replie
 	case a.hasSentinels && port == sentinelPort:
 		return &client.Conns{Connect: n.Access().Dial(inside.Dialer(n))}, replied
 	}
-	return new(newConns(n.Access(), inside.Dialer(n))), replied
+	return new(newAuthenticatedConns(n.Access(), inside.Dialer(n))), replied
 }
 
 func (a *Probe) putIdle(addr string, c *client.Conns) {

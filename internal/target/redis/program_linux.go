@@ -10,23 +10,23 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// A flavour describes a server implementation that this package can run: Redis or Valkey.
-type flavour struct {
+// A serverVariant describes a server implementation that this package can run: Redis or Valkey.
+type serverVariant struct {
 	kind            kind.Kind
 	program         string
 	minMajorVersion int    // the oldest supported major version
 	installCommand  string // the shell command that installs the server
 }
 
-var flavours = map[string]flavour{
+var serverVariants = map[string]serverVariant{
 	Kind.Name:       {Kind, "redis-server", 7, "apt-get install redis-server"},
 	ValkeyKind.Name: {ValkeyKind, "valkey-server", 8, "apt-get install valkey-server"},
 }
 
 var versionPattern = regexp.MustCompile(`\bv=((\d+)\.\S+)`)
 
-// find returns the program's path and version.
-func (f flavour) find() (path, version string, err error) {
+// findBinary returns the program's path and version.
+func (f serverVariant) findBinary() (path, version string, err error) {
 	path, err = exec.LookPath(f.program)
 	if err != nil {
 		return "", "", kind.Missing("%s is not installed: %s", f.program, f.installCommand)

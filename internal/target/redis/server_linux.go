@@ -34,15 +34,15 @@ type Server struct {
 
 // Open is the target's [kind.Constructor].
 func Open(p plan.Target, _ string) (cluster.Target, error) {
-	f := flavours[p.Kind]
+	f := serverVariants[p.Kind]
 	if err := f.kind.Validate(p.Config); err != nil {
 		return nil, err
 	}
-	path, version, err := f.find()
+	path, version, err := f.findBinary()
 	t := &Server{Installed: kind.Installed{Path: path, Version: version, Config: f.kind.WithDefaults(p.Config)}}
 	t.probe.hasSentinels = true
 	if p.Shards() > 1 {
-		t.probe.layout = p.ShardSlots()
+		t.probe.slotRanges = p.ShardSlots()
 	}
 	return t, err
 }
@@ -53,7 +53,7 @@ func (t *Server) ClientPort() int { return serverPort }
 // Protocol implements [cluster.Speaker].
 func (t *Server) Protocol() (name string, options map[string]string) {
 	options = map[string]string{
-		optWait: t.Config[settingWait], optWaitTime: t.Config[settingWaitTimeout], optReads: t.Config[settingReads],
+		optWait: t.Config[settingWait], optWaitTimeout: t.Config[settingWaitTimeout], optReads: t.Config[settingReads],
 	}
 	if t.Shards() > 1 {
 		options[OptionSlots] = t.probe.Slots().String()
@@ -96,7 +96,7 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
-	line(listenLines(a, serverPort))
+	line(listenDirectives(a, serverPort))
 	line("bind * -::*")
 	line("protected-mode no")
 	line("dir /data")
@@ -111,7 +111,7 @@ func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte
 		line("cluster-node-timeout", kind.Duration(config, settingDownAfter).Milliseconds())
 	}
 	if a.HasLogin() {
-		line(loginLines(a.Auth, config[settingConf]))
+		line(loginDirectives(a.Auth, config[settingConf]))
 	}
 	line(config[settingConf])
 	return b.Bytes()
@@ -124,7 +124,7 @@ func (t *Server) durationSetting(name string) time.Duration { return kind.Durati
 func (t *Server) initialServerConf(n, primary *cluster.Node) []byte {
 	text := "# Rewritten by the server when Sentinel changes its role.\n"
 	if n != primary {
-		text += fmt.Sprintf("replicaof %s %d\n", t.host(primary), serverPort)
+		text += fmt.Sprintf("replicaof %s %d\n", t.announcedHost(primary), serverPort)
 	}
 	if t.Config[settingAnnounce] == announceHostname {
 		text += "replica-announce-ip " + n.Name() + "\n"
@@ -139,7 +139,7 @@ func (t *Server) initialSentinelConf(n, primary *cluster.Node) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
 	peers := n.Peers()
-	line(listenLines(n.Access(), sentinelPort))
+	line(listenDirectives(n.Access(), sentinelPort))
 	line("bind * -::*")
 	line("protected-mode no")
 	line("dir /tmp")
@@ -149,26 +149,26 @@ func (t *Server) initialSentinelConf(n, primary *cluster.Node) []byte {
 		line("sentinel announce-hostnames yes")
 		line("sentinel announce-ip", n.Name())
 	}
-	line("sentinel monitor", groupName, t.host(primary), serverPort, len(peers)/2+1)
+	line("sentinel monitor", groupName, t.announcedHost(primary), serverPort, len(peers)/2+1)
 	line("sentinel failover-timeout", groupName, t.durationSetting(settingFailoverTimeout).Milliseconds())
 	line("sentinel parallel-syncs", groupName, len(peers))
 	if l := n.Access().Login(); n.Access().HasLogin() {
-		line("sentinel auth-user", groupName, quote(cmp.Or(l.User, "default")))
-		line("sentinel auth-pass", groupName, quote(cmp.Or(l.Password, l.Token)))
+		line("sentinel auth-user", groupName, quoteConfigArg(cmp.Or(l.User, "default")))
+		line("sentinel auth-pass", groupName, quoteConfigArg(cmp.Or(l.Password, l.Token)))
 	}
 	for _, p := range peers {
 		if p != primary {
-			line("sentinel known-replica", groupName, t.host(p), serverPort)
+			line("sentinel known-replica", groupName, t.announcedHost(p), serverPort)
 		}
 		if p != n {
-			line("sentinel known-sentinel", groupName, t.host(p), sentinelPort, sentinelID(p))
+			line("sentinel known-sentinel", groupName, t.announcedHost(p), sentinelPort, sentinelID(p))
 		}
 	}
 	return b.Bytes()
 }
 
-// host returns the host name or IP address by which other servers and Sentinels refer to n.
-func (t *Server) host(n *cluster.Node) string {
+// announcedHost returns the host name or IP address by which other servers and Sentinels refer to n.
+func (t *Server) announcedHost(n *cluster.Node) string {
 	if t.Config[settingAnnounce] == announceHostname {
 		return n.Name()
 	}
@@ -182,8 +182,8 @@ func sentinelID(n *cluster.Node) string {
 	return hex.EncodeToString(sum[:20])
 }
 
-// nodeAt returns the name of the node whose IP address or name is host, or "" if there is none.
-func nodeAt(peers []*cluster.Node, host string) string {
+// nodeNameForHost returns the name of the node whose IP address or name is host, or "" if there is none.
+func nodeNameForHost(peers []*cluster.Node, host string) string {
 	i := slices.IndexFunc(peers, func(p *cluster.Node) bool { return p.IP4().String() == host || p.Name() == host })
 	if i < 0 {
 		return ""

@@ -29,24 +29,24 @@ var _ interface {
 	cluster.Metered
 } = (*Server)(nil)
 
-// needFlavour returns the test requirement that f's server is installed.
-func needFlavour(f flavour) needs.Need {
+// needServerVariant returns the test requirement that f's server is installed.
+func needServerVariant(f serverVariant) needs.Need {
 	return needs.Need{Name: f.kind.Name, External: true, Probe: func() error {
-		_, _, err := f.find()
+		_, _, err := f.findBinary()
 		return err
 	}}
 }
 
-func TestFindExplainsWhyServerBinaryIsUnusable(t *testing.T) {
+func TestFindBinaryExplainsWhyServerIsUnusable(t *testing.T) {
 	for _, tt := range []struct {
-		f    flavour
+		f    serverVariant
 		want string
 	}{
-		{flavour{program: "redis-server-of-nobody", installCommand: "apt-get install it"}, "redis-server-of-nobody is not installed: apt-get install it"},
-		{flavour{program: "false"}, "does not run on this host"},
-		{flavour{program: "true"}, "printed no version"},
+		{serverVariant{program: "redis-server-of-nobody", installCommand: "apt-get install it"}, "redis-server-of-nobody is not installed: apt-get install it"},
+		{serverVariant{program: "false"}, "does not run on this host"},
+		{serverVariant{program: "true"}, "printed no version"},
 	} {
-		if _, _, err := tt.f.find(); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), tt.want) {
+		if _, _, err := tt.f.findBinary(); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.f.program, err, tt.want)
 		}
 	}
@@ -79,7 +79,7 @@ func TestSettingsAppearInConfigFiles(t *testing.T) {
 	}
 }
 
-func TestOpenRejectsInvalidSettings(t *testing.T) {
+func TestInvalidSettingsAreRejected(t *testing.T) {
 	for _, tt := range []struct {
 		config map[string]string
 		want   string
@@ -137,7 +137,7 @@ func TestStatusCombinesServerAndSentinelReplies(t *testing.T) {
 }
 
 // startServer starts a server of the flavour f on this host and returns its address.
-func startServer(t *testing.T, f flavour, args ...string) string {
+func startServer(t *testing.T, f serverVariant, args ...string) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -168,10 +168,10 @@ func startServer(t *testing.T, f flavour, args ...string) string {
 	}
 }
 
-func TestExternalKeyValueOperations(t *testing.T) {
-	for _, f := range flavours {
+func TestExternalKeyValueOperationsReturnExpectedResults(t *testing.T) {
+	for _, f := range serverVariants {
 		t.Run(f.kind.Name, func(t *testing.T) {
-			needs.Host(t, needFlavour(f))
+			needs.Host(t, needServerVariant(f))
 			addr := startServer(t, f)
 			c := dial(t, workload.Cluster{}, addr)
 			want := func(req history.Request, found *string, swapped bool) {
@@ -195,7 +195,7 @@ func TestExternalKeyValueOperations(t *testing.T) {
 			want(history.Request{Kind: history.Delete, Key: "k"}, nil, false)
 			want(getRequest, nil, false)
 
-			alone := dial(t, workload.Cluster{Options: map[string]string{optWait: "1", optWaitTime: "10ms"}}, addr)
+			alone := dial(t, workload.Cluster{Options: map[string]string{optWait: "1", optWaitTimeout: "10ms"}}, addr)
 			if rep := doWithTimeout(t, alone, 10*time.Second, putRequest); rep.Outcome != history.Unknown ||
 				!strings.Contains(rep.Err.Error(), "0 of 1 replicas") {
 				t.Errorf("a write that no replica has: %+v", rep)
@@ -229,8 +229,8 @@ func expectRefused(t *testing.T, c workload.Client, req history.Request, word st
 	}
 }
 
-func TestExternalSettingsHaveDefaults(t *testing.T) {
-	needs.Host(t, needFlavour(flavours[Kind.Name]))
+func TestExternalUnsetSettingsReportTheirDefaults(t *testing.T) {
+	needs.Host(t, needServerVariant(serverVariants[Kind.Name]))
 	target, err := Open(plan.Target{Kind: Kind.Name, Config: map[string]string{"wait": "1"}}, "")
 	if err != nil {
 		t.Fatal(err)

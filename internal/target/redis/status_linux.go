@@ -28,7 +28,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	}
 	st, err := statusFromReplies(n, server[0], server[1], sentinel[0], sentinel[1])
 	if err == nil && st.Ready {
-		st.Ready, err = t.setDownAfterOnce(ctx, n, fieldMap(sentinel[1]))
+		st.Ready, err = t.setDownAfterOnce(ctx, n, replyToMap(sentinel[1]))
 	}
 	return st, err
 }
@@ -68,11 +68,11 @@ func statusFromReplies(n *cluster.Node, ping, role, leader, details resp.Reply) 
 	if ping.Kind == '-' { // The server is still loading its data.
 		return cluster.Status{}, errors.New(ping.Text)
 	}
-	epoch, err := strconv.ParseUint(fieldMap(details)["config-epoch"], 10, 64)
+	epoch, err := strconv.ParseUint(replyToMap(details)["config-epoch"], 10, 64)
 	if err != nil || len(leader.List) != 2 {
 		return cluster.Status{}, fmt.Errorf("unexpected Sentinel replies %.100s, %.100s", leader, details)
 	}
-	st := cluster.Status{Node: n.Name(), Leader: nodeAt(n.Replicas(), leader.List[0].Text), Term: epoch}
+	st := cluster.Status{Node: n.Name(), Leader: nodeNameForHost(n.Replicas(), leader.List[0].Text), Term: epoch}
 	switch l := role.List; {
 	case len(l) >= 2 && l[0].Text == "master":
 		st.Applied = uint64(max(0, l[1].N))
@@ -84,15 +84,15 @@ func statusFromReplies(n *cluster.Node, ping, role, leader, details resp.Reply) 
 	case len(l) >= 5 && l[0].Text == "slave":
 		st.Applied = uint64(max(0, l[4].N))
 		st.Role = cluster.RoleFollower
-		st.Ready = l[3].Text == "connected" && nodeAt(n.Replicas(), l[1].Text) == st.Leader
+		st.Ready = l[3].Text == "connected" && nodeNameForHost(n.Replicas(), l[1].Text) == st.Leader
 	default:
 		return cluster.Status{}, fmt.Errorf("unexpected ROLE reply %.100s", role)
 	}
 	return st, nil
 }
 
-// fieldMap converts a reply that lists alternating names and values to a map.
-func fieldMap(r resp.Reply) map[string]string {
+// replyToMap converts a reply that lists alternating names and values to a map.
+func replyToMap(r resp.Reply) map[string]string {
 	m := map[string]string{}
 	for i := 0; i+1 < len(r.List); i += 2 {
 		m[r.List[i].Text] = r.List[i+1].Text

@@ -30,7 +30,7 @@ func streamCommand(req history.Request) []string {
 // streamReply converts the Redis reply to a publish or consume operation to its history payload.
 func streamReply(req history.Request, r resp.Reply) (any, error) {
 	if req.Kind == catalog.Publish {
-		offset, err := offsetOf(r.Text)
+		offset, err := entryIDToOffset(r.Text)
 		return catalog.Message{Offset: offset}, err
 	}
 	batch := catalog.Batch{Messages: []catalog.Message{}}
@@ -44,7 +44,7 @@ func streamReply(req history.Request, r resp.Reply) (any, error) {
 		if len(e.List) != 2 || len(e.List[1].List) != 2 {
 			return nil, fmt.Errorf("unexpected entry in the reply to XREAD: %.100s", e)
 		}
-		offset, err := offsetOf(e.List[0].Text)
+		offset, err := entryIDToOffset(e.List[0].Text)
 		if err != nil {
 			return nil, err
 		}
@@ -54,7 +54,7 @@ func streamReply(req history.Request, r resp.Reply) (any, error) {
 }
 
 // entryIDToOffset converts a stream entry's ID, MILLISECONDS-SEQUENCE, to an offset.
-func offsetOf(id string) (int64, error) {
+func entryIDToOffset(id string) (int64, error) {
 	first, second, _ := strings.Cut(id, "-")
 	ms, msErr := strconv.ParseUint(first, 10, 43)
 	sequence, err := strconv.ParseUint(second, 10, 64)

@@ -10,7 +10,7 @@ import (
 )
 
 // While its clock is behind the newest entry ID, Redis keeps that ID's time and increments only the sequence number.
-func TestDecodeRejectsEntryIDWithTooLargeSequence(t *testing.T) {
+func TestStreamEntryIDWithTooLargeSequenceNumberIsRejected(t *testing.T) {
 	for id, want := range map[string]error{
 		"1767000000000-999999":  nil,
 		"1767000000000-1000000": history.ErrUnreadable,

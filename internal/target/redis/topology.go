@@ -12,12 +12,12 @@ import (
 
 // A topology is one node's view of a Redis Cluster.
 type topology struct {
-	self   *member
+	self   *clusterNode
 	ranges []slotRange // sorted by first slot
 }
 
 // A clusterNode is one node as listed by CLUSTER NODES.
-type member struct {
+type clusterNode struct {
 	id, host string
 	primary  string // the ID of this node's primary, or "" if this node is not a replica
 	failed   bool
@@ -26,7 +26,7 @@ type member struct {
 
 type slotRange struct {
 	first, last int
-	owner       *member
+	owner       *clusterNode
 }
 
 // parseTopology parses the reply to CLUSTER NODES, a command that all versions support. Each line has the form ID
@@ -51,7 +51,7 @@ func (t *topology) addLine(f []string) (ok bool) {
 	addr, _, _ := strings.Cut(f[1], "@")
 	flags := strings.Split(f[2], ",")
 	epoch, err := strconv.ParseUint(f[6], 10, 64)
-	m := &member{
+	m := &clusterNode{
 		id: f[0], host: addr[:max(strings.LastIndexByte(addr, ':'), 0)], primary: strings.TrimPrefix(f[3], "-"),
 		failed: slices.Contains(flags, "fail"), epoch: epoch,
 	}
@@ -74,7 +74,7 @@ func (t *topology) addLine(f []string) (ok bool) {
 }
 
 // shardLayout returns a layout with one shard for each slot range. It returns nil while any slot has no owner.
-func (t topology) layout() (s plan.Slots) {
+func (t topology) shardLayout() (s plan.Slots) {
 	next := 0
 	for _, r := range t.ranges {
 		if r.first != next {
@@ -89,11 +89,11 @@ func (t topology) layout() (s plan.Slots) {
 	return s
 }
 
-// owner returns the primary of a shard, or nil. After a resharding, this is the node that has the most slots of the
+// shardPrimary returns the primary of a shard, or nil. After a resharding, this is the node that has the most slots of the
 // shard.
-func (t topology) owner(s plan.Slots, shard int) (best *member) {
+func (t topology) shardPrimary(s plan.Slots, shard int) (best *clusterNode) {
 	first, last := s.Range(shard)
-	owned := map[*member]int{}
+	owned := map[*clusterNode]int{}
 	for _, r := range t.ranges {
 		owned[r.owner] += max(min(r.last, last)-max(r.first, first)+1, 0)
 		if owned[r.owner] > owned[best] {

@@ -14,13 +14,13 @@ c :6379@16379 myself,slave b 0 0 7 connected
 d 10.77.0.4:6379@16379 master - 0 0 3 connected 16383
 `
 
-func TestParseTopologyAfterResharding(t *testing.T) {
+func TestParseTopologyFindsShardPrimariesAfterResharding(t *testing.T) {
 	view, err := parseTopology(reshardedNodesReply)
-	if got, want := view.layout(), (plan.Slots{0, 100, 5461, 16383}); err != nil || !slices.Equal(got, want) {
+	if got, want := view.shardLayout(), (plan.Slots{0, 100, 5461, 16383}); err != nil || !slices.Equal(got, want) {
 		t.Fatalf("layout = %v, %v; want %v", got, err, want)
 	}
-	for shard, want := range []member{{"a", "10.77.0.1", "", true, 1}, {"b", "10.77.0.2", "", false, 7}} {
-		if got := view.owner(plan.Slots{0, 5461}, shard); *got != want {
+	for shard, want := range []clusterNode{{"a", "10.77.0.1", "", true, 1}, {"b", "10.77.0.2", "", false, 7}} {
+		if got := view.shardPrimary(plan.Slots{0, 5461}, shard); *got != want {
 			t.Errorf("owner of shard %d = %+v, want %+v", shard, got, want)
 		}
 	}
@@ -31,16 +31,16 @@ func FuzzTopology(f *testing.F) {
 	f.Add("a :1@2 myself,master - 0 0 0 connected 5-3")
 	f.Fuzz(func(t *testing.T, text string) {
 		view, err := parseTopology(text)
-		layout := view.layout()
+		layout := view.shardLayout()
 		for shard, first := range layout {
-			if err == nil && (view.owner(layout, shard) == nil || layout.Shard(first) != shard) {
+			if err == nil && (view.shardPrimary(layout, shard) == nil || layout.Shard(first) != shard) {
 				t.Fatalf("shard %d of %v has no owner, or not its first slot", shard, layout)
 			}
 		}
 	})
 }
 
-func TestSlotsIn(t *testing.T) {
+func TestSlotRangesArePredictedFromSetupCommands(t *testing.T) {
 	for commands, want := range map[string]plan.Slots{
 		"redis-cli --cluster create a b --cluster-replicas 1":          {0, 5461, 10923},
 		"valkey-cli --cluster create a b":                              {0, 2731, 5461, 8192, 10923, 13653},
@@ -53,7 +53,7 @@ func TestSlotsIn(t *testing.T) {
 	}
 }
 
-func TestPlanShardSlotsMatchSlotsShard(t *testing.T) {
+func TestPlanAndClientMapEachHashSlotToTheSameShard(t *testing.T) {
 	layout := plan.Target{Config: map[string]string{settingShards: "7"}}.ShardSlots()
 	for slot := range slots.Count {
 		if got, want := layout.Shard(slot), slots.Shard(slot, 7); got != want {

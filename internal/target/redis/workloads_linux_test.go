@@ -17,7 +17,7 @@ import (
 
 // TestExternalLeaseStreamAndQueueOperationsWork runs the built-in client and the manual's example client program, each
 // against a server on the loopback interface.
-func TestExternalWorkloads(t *testing.T) {
+func TestExternalLeaseStreamAndQueueOperationsWork(t *testing.T) {
 	needs.Host(t, needs.ProgramVersion("redis-server", "7"), needs.Python)
 	dialers := map[string]workload.Dialer{"built-in": redis.NewDialer(), "example": program.NewDialer()}
 	for name, dialer := range dialers {
