@@ -109,7 +109,7 @@ func TestPacketsAreLostAndDuplicatedAtConfiguredRates(t *testing.T) {
 		{"healthy", Netem{}, 1, 0},
 		{"loss", Netem{Loss: 0.1}, 0.9, 1},
 		{"bursts", Netem{GE: &GE{0.05, 0.5, 1, 0}}, 1 - 1.0/11, 3}, // in theory the variance ratio is (2-p-r)/(p+r)
-		{"bursts of half", Netem{GE: &GE{0.05, 0.5, 0.5, 0}}, 1 - 0.5/11, 3},
+		{"bursts that lose half of their packets", Netem{GE: &GE{0.05, 0.5, 0.5, 0}}, 1 - 0.5/11, 3},
 		{"duplicates", Netem{Duplicate: 0.2}, 1.2, 1},
 		{"all lost", Netem{Loss: 1}, 0, 0},
 	} {

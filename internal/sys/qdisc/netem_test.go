@@ -11,15 +11,15 @@ func TestEncodedOptionsDecodeToTheSameSettings(t *testing.T) {
 		name string
 		n    Netem
 	}{
-		{"nothing", Netem{Limit: 1}},
+		{"no impairment", Netem{Limit: 1}},
 		{"a delay of nanoseconds", Netem{Delay: 1_234_567, Limit: 1000}},
 		{"longer than 32 bits of nanoseconds", Netem{Delay: 20 * time.Second, Limit: 1000}},
 		{"jitter", Netem{Delay: 20 * time.Millisecond, Jitter: 5 * time.Millisecond, Limit: 9}},
-		{"shares", Netem{Delay: 1, Loss: 0.05, Duplicate: 0.02, Reorder: 0.25, Corrupt: 0.1, Limit: 9}},
-		{"all", Netem{Loss: 1, Limit: 9}},
+		{"loss, duplication, reordering and corruption", Netem{Delay: 1, Loss: 0.05, Duplicate: 0.02, Reorder: 0.25, Corrupt: 0.1, Limit: 9}},
+		{"total loss", Netem{Loss: 1, Limit: 9}},
 		{"bursts", Netem{GE: &GE{0.05, 0.5, 1, 0.001}, Limit: 9}},
-		{"rates below and above 4 GB/s", Netem{BytesPerSec: 125_000, Limit: 9}},
-		{"a large rate", Netem{BytesPerSec: 5e9, Limit: 9}},
+		{"rate that fits in 32 bits", Netem{BytesPerSec: 125_000, Limit: 9}},
+		{"rate that needs 64 bits", Netem{BytesPerSec: 5e9, Limit: 9}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.n.Seed = 7
