@@ -118,9 +118,9 @@ func TestStatusCombinesServerAndSentinelReplies(t *testing.T) {
 		want         cluster.Status
 	}{
 		{"a primary", arrayReply("master", "70"), arrayReply("10.77.0.2", "6379"), cluster.Status{Role: "leader", Leader: "n2", Ready: true, Applied: 70}},
-		{"a primary by its own word alone", arrayReply("master", "70"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "candidate", Leader: "n1", Applied: 70}},
+		{"a primary that its Sentinel does not confirm", arrayReply("master", "70"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "candidate", Leader: "n1", Applied: 70}},
 		{"a replica", arrayReply("slave", "10.77.0.1", "6379", "connected", "60"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "follower", Leader: "n1", Ready: true, Applied: 60}},
-		{"a replica that copies", arrayReply("slave", "10.77.0.1", "6379", "sync", "-1"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "follower", Leader: "n1"}},
+		{"a replica that is still syncing", arrayReply("slave", "10.77.0.1", "6379", "sync", "-1"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "follower", Leader: "n1"}},
 		{"a replica of an old primary", arrayReply("slave", "10.77.0.1", "6379", "connected", "60"), arrayReply("10.77.0.3", "6379"), cluster.Status{Role: "follower", Leader: "n3", Applied: 60}},
 	} {
 		tt.want.Node, tt.want.Term = "n2", 4
