@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 // TestRealTimePrioritySignalsBusyThreadAndCanBeReverted checks that new threads inherit real-time priority, that a
 // thread that never sleeps causes SIGXCPU, and that [Favour] restores normal scheduling. It uses a child process,
 // because the priority applies to all threads.
-func TestRealTimeSignalsBusyThreadAndFavourRevertsIt(t *testing.T) {
+func TestRealTimePrioritySignalsBusyThreadAndCanBeReverted(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe")
 	// Disable asynchronous preemption: a preempted thread may sleep, which resets its RLIMIT_RTTIME count.
