@@ -15,7 +15,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestProbeDetectsExistingListener(t *testing.T) {
+func TestProbeReportsUnsupportedIfASeccompListenerExists(t *testing.T) {
 	var err error
 	runWithFilter(t, nil, func(*Listener, Call) {}, func() { err = probeListener() })
 	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "only one listener") {
