@@ -16,23 +16,23 @@ import (
 
 // hasConfigBlock reports whether the configuration text conf contains one of the top-level keys, which are written as
 // "a|b".
-func hasBlock(conf, keys string) bool {
+func hasConfigBlock(conf, keys string) bool {
 	return conf != "" && regexp.MustCompile(`(?m)^\s*(`+keys+`)\s*[:={]`).MatchString(conf)
 }
 
-// accessLines returns the configuration lines that require a login and TLS from clients. It omits either part if conf
+// accessConfigLines returns the configuration lines that require a login and TLS from clients. It omits either part if conf
 // already configures it.
-func accessLines(a *access.Access, conf string) (lines string) {
+func accessConfigLines(a *access.Access, conf string) (lines string) {
 	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
 	switch l := a.Login(); {
-	case !a.HasLogin() || hasBlock(conf, "authorization|accounts"):
+	case !a.HasLogin() || hasConfigBlock(conf, "authorization|accounts"):
 	case l.Token != "":
 		lines = fmt.Sprintf(`authorization { token: "%s" }`+"\n", quote(l.Token))
 	default:
 		lines = fmt.Sprintf(`authorization { users: [{user: "%s", password: "%s"}] }`+"\n",
 			quote(l.User), quote(l.Password))
 	}
-	if a.HasTLS() && !hasBlock(conf, "tls") {
+	if a.HasTLS() && !hasConfigBlock(conf, "tls") {
 		lines += fmt.Sprintf("tls { ca_file: %q, cert_file: %q, key_file: %q, verify: true }\n",
 			kind.CAFile, kind.CertFile, kind.KeyFile)
 	}
@@ -41,7 +41,7 @@ func accessLines(a *access.Access, conf string) (lines string) {
 
 // accountOf returns the NATS account that owns the bucket. The "conf" setting may put the user into a separate account.
 func (t *Server) accountOf(ctx context.Context, n *cluster.Node) (string, error) {
-	if !n.Access().HasLogin() || !hasBlock(t.Config[settingConf], "accounts") {
+	if !n.Access().HasLogin() || !hasConfigBlock(t.Config[settingConf], "accounts") {
 		return defaultAccount, nil
 	}
 	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/jsz?streams=true")

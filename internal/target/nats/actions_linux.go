@@ -19,16 +19,16 @@ import (
 
 // Subjects of the administrative requests, and of the advisory that a snapshot is complete.
 const (
-	apiStepDown             = "$JS.API.STREAM.LEADER.STEPDOWN." + stream
-	apiUpdate               = "$JS.API.STREAM.UPDATE." + stream
-	apiSnapshot             = "$JS.API.STREAM.SNAPSHOT." + stream
-	apiRemove               = "$JS.API.SERVER.REMOVE"
-	snapshotCompleteSubject = "$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE." + stream
+	apiStepDown             = "$JS.API.STREAM.LEADER.STEPDOWN." + streamName
+	apiUpdateStream         = "$JS.API.STREAM.UPDATE." + streamName
+	apiSnapshot             = "$JS.API.STREAM.SNAPSHOT." + streamName
+	apiRemoveServer         = "$JS.API.SERVER.REMOVE"
+	snapshotCompleteSubject = "$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE." + streamName
 )
 
 // systemUser is both the name and the password of the system account's user, which may remove servers. The account
 // exists only in runs that change the membership.
-const operator = "operator"
+const systemUser = "operator"
 
 // adminTimeout bounds an administrative request. A server without a leader does not respond at all.
 const adminTimeout = 2 * time.Second
@@ -44,10 +44,10 @@ func adminRequest(ctx context.Context, n *cluster.Node, system bool, subject str
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	c := newConn(fmt.Sprint(operator, adminConnCount.Add(1)), n.Access(), inside.Dialer(n))
+	c := newConn(fmt.Sprint(systemUser, adminConnCount.Add(1)), n.Access(), inside.Dialer(n))
 	defer c.Close()
 	if system {
-		c.login = access.Login{User: operator, Password: operator}
+		c.login = access.Login{User: systemUser, Password: systemUser}
 	}
 	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, subject, "", body)
 	if err != nil {
@@ -59,7 +59,7 @@ func adminRequest(ctx context.Context, n *cluster.Node, system bool, subject str
 // responseError returns the error in a JetStream response, or nil. The error is a [*cluster.Rejection] unless the
 // cluster is only unavailable or busy.
 func responseError(answer message) error {
-	if answer.status == noResponders {
+	if answer.status == statusNoResponders {
 		return errNoLeader
 	}
 	var response struct {
@@ -94,7 +94,7 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 			return err
 		}
 	}
-	err := adminRequest(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())))
+	err := adminRequest(ctx, via, false, apiUpdateStream, t.bucketCreator.streamConfig(len(n.Peers())))
 	// The other servers do not know the new server yet, so the error is temporary and not a rejection.
 	if cluster.Rejected(err) && n.Running() {
 		return errors.New(err.Error())
@@ -107,12 +107,12 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	if via == n {
 		via = slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n })[0]
 	}
-	err := adminRequest(ctx, via, true, apiRemove, fmt.Appendf(nil, `{"peer":%q}`, n.Name()))
+	err := adminRequest(ctx, via, true, apiRemoveServer, fmt.Appendf(nil, `{"peer":%q}`, n.Name()))
 	// The error "not a member" means that an earlier request has already succeeded.
 	if err != nil && !strings.Contains(err.Error(), "not a member") {
 		return err
 	}
-	if err := adminRequest(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())-1)); err != nil {
+	if err := adminRequest(ctx, via, false, apiUpdateStream, t.bucketCreator.streamConfig(len(n.Peers())-1)); err != nil {
 		// Return a plain error and not a rejection, because the server has already been removed.
 		return errors.New(err.Error())
 	}
@@ -134,7 +134,7 @@ func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, er
 // Maintain implements [cluster.Maintained] for snapshots. It reads a backup of the bucket through n, as nats stream
 // backup does, and discards it.
 func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Maintenance) error {
-	c := newConn(fmt.Sprint(operator, adminConnCount.Add(1)), n.Access(), inside.Dialer(n))
+	c := newConn(fmt.Sprint(systemUser, adminConnCount.Add(1)), n.Access(), inside.Dialer(n))
 	defer c.Close()
 	if err := c.Open(ctx, n.Addr(clientPort), time.Now().Add(2*adminTimeout)); err != nil {
 		return err
@@ -164,7 +164,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 		switch {
 		case err != nil:
 		case f[1] == snapshotCompleteSubject:
-			t.snapshots.Add(1)
+			t.completedSnapshots.Add(1)
 			return nil
 		case f[1] == inbox+".answer":
 			err = responseError(m)
@@ -183,7 +183,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 // Marker implements [cluster.Maintained]. It returns the number of "snapshot complete" advisories received from the
 // bucket's leader.
 func (t *Server) Marker(context.Context, *cluster.Node, cluster.Maintenance) (cluster.Marker, error) {
-	return cluster.Marker{Name: "snapshot_advisories", Value: t.snapshots.Load()}, nil
+	return cluster.Marker{Name: "snapshot_advisories", Value: t.completedSnapshots.Load()}, nil
 }
 
 // InForce implements [cluster.Resettable]. It returns the node's active settings, with the version and sync interval

@@ -19,17 +19,17 @@ import (
 // The name of the bucket, the name of the stream that holds it, and the subject prefix of its keys. They follow the
 // conventions of the NATS client libraries.
 const (
-	bucket    = "brownout"
-	stream    = "KV_" + bucket
-	keyPrefix = "$KV." + bucket + "."
+	bucketName = "brownout"
+	streamName = "KV_" + bucketName
+	keyPrefix  = "$KV." + bucketName + "."
 )
 
 // Subjects of JetStream API requests.
 const (
-	apiGet    = "$JS.API.STREAM.MSG.GET." + stream
-	apiDirect = "$JS.API.DIRECT.GET." + stream + "."
-	apiInfo   = "$JS.API.STREAM.INFO." + stream
-	apiCreate = "$JS.API.STREAM.CREATE." + stream
+	apiGet          = "$JS.API.STREAM.MSG.GET." + streamName
+	apiDirectGet    = "$JS.API.DIRECT.GET." + streamName + "."
+	apiStreamInfo   = "$JS.API.STREAM.INFO." + streamName
+	apiCreateStream = "$JS.API.STREAM.CREATE." + streamName
 )
 
 // Names of message header fields.
@@ -53,25 +53,25 @@ type caller struct {
 	directReads bool // any replica may answer reads
 	nodes       []workload.Endpoint
 	watch       *watch // nil if no watch is open
-	cursor      cursor
+	cursor      streamCursor
 
-	durables map[string]bool // hasDurableConsumer records, by key, the queues whose durable consumer is known to exist.
+	hasDurableConsumer map[string]bool // hasDurableConsumer records, by key, the queues whose durable consumer is known to exist.
 }
 
 func newCaller(to workload.Cluster) *caller {
 	inbox := "c" + strconv.FormatInt(clientCount.Add(1), 10)
-	c := &caller{conn: newConn(inbox, to.Access, to.Connect), nodes: to.Endpoints, durables: map[string]bool{}}
+	c := &caller{conn: newConn(inbox, to.Access, to.Connect), nodes: to.Endpoints, hasDurableConsumer: map[string]bool{}}
 	c.directReads = to.Options[settingReads] == readsFromAnyReplica && !to.Final
 	return c
 }
 
 // Leaders implements [client.Asker]. It requests the stream info, which any node forwards to the bucket's leader.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
-	m, _, err := c.request(ctx, addr, deadline, apiInfo, "", nil)
+	m, _, err := c.request(ctx, addr, deadline, apiStreamInfo, "", nil)
 	if err != nil {
 		return nil, err
 	}
-	if m.status == noResponders {
+	if m.status == statusNoResponders {
 		return nil, errNoLeader
 	}
 	var info struct {
@@ -96,14 +96,14 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 
 // Supports implements [client.Extender].
 func (*caller) Supports(kind history.Kind) bool {
-	return isWatch(kind) || kind == catalog.Publish || kind == catalog.Consume || kind.In(catalog.Queue)
+	return isWatchOp(kind) || kind == catalog.Publish || kind == catalog.Consume || kind.In(catalog.Queue)
 }
 
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	at := callScope{ctx, addr, deadline}
+	at := callParams{ctx, addr, deadline}
 	switch {
-	case isWatch(req.Kind):
+	case isWatchOp(req.Kind):
 		return c.callWatch(at, req)
 	case req.Kind.In(catalog.Queue):
 		return c.callQueue(at, req)
@@ -120,7 +120,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		}
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Found: e.value}}
 	case req.Kind == history.CAS || req.Kind == history.Append:
-		return c.update(at, req)
+		return c.readModifyWrite(at, req)
 	case req.Kind == history.Delete && req.Value == "":
 		a, _ := c.put(at, req.Key, headerOperation+": DEL", "")
 		return a
@@ -130,8 +130,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return a
 }
 
-// A callScope holds the context, the server address and the deadline of one call.
-type callScope struct {
+// A callParams holds the context, the server address and the deadline of one call.
+type callParams struct {
 	ctx      context.Context
 	addr     string
 	deadline time.Time
@@ -143,9 +143,9 @@ type entry struct {
 	revision uint64  // 0 if the key was never written
 }
 
-// update runs a compare-and-swap or an append. It reads the key and writes it on condition that its revision is
+// readModifyWrite runs a compare-and-swap or an append. It reads the key and writes it on condition that its revision is
 // unchanged, and retries after a concurrent write.
-func (c *caller) update(at callScope, req history.Request) client.Attempt {
+func (c *caller) readModifyWrite(at callParams, req history.Request) client.Attempt {
 	for {
 		current, failed := c.get(at, req.Key, false)
 		if failed != nil {
@@ -181,8 +181,8 @@ type apiError struct {
 func (e *apiError) Error() string { return fmt.Sprintf("%s (%d)", e.Description, e.ErrCode) }
 
 // get reads a key from the bucket's leader, or from any replica.
-func (c *caller) get(at callScope, key string, direct bool) (e entry, failed *client.Attempt) {
-	subject := apiDirect + keyPrefix + key
+func (c *caller) get(at callParams, key string, direct bool) (e entry, failed *client.Attempt) {
+	subject := apiDirectGet + keyPrefix + key
 	body := []byte(nil)
 	if !direct {
 		subject = apiGet
@@ -193,7 +193,7 @@ func (c *caller) get(at callScope, key string, direct bool) (e entry, failed *cl
 		a := client.NoReply(sent, err)
 		return e, &a
 	}
-	if m.status == noResponders {
+	if m.status == statusNoResponders {
 		return e, &client.Attempt{Result: client.Never, Err: errNoLeader}
 	}
 	if direct {
@@ -238,18 +238,18 @@ func (c *caller) get(at callScope, key string, direct bool) (e entry, failed *cl
 }
 
 // put writes a key. conflict is true if the write was rejected because the key's revision is not the expected one.
-func (c *caller) put(at callScope, key, header, value string) (a client.Attempt, conflict bool) {
+func (c *caller) put(at callParams, key, header, value string) (a client.Attempt, conflict bool) {
 	_, a, conflict = c.publish(at, key, header, value)
 	return a, conflict
 }
 
 // publish is like put, but also returns the message's sequence number.
-func (c *caller) publish(at callScope, key, header, value string) (seq uint64, a client.Attempt, conflict bool) {
+func (c *caller) publish(at callParams, key, header, value string) (seq uint64, a client.Attempt, conflict bool) {
 	m, sent, err := c.request(at.ctx, at.addr, at.deadline, keyPrefix+key, header, []byte(value))
 	if err != nil {
 		return 0, client.NoReply(sent, err), false
 	}
-	if m.status == noResponders {
+	if m.status == statusNoResponders {
 		return 0, client.Attempt{Result: client.Never, Err: errNoLeader}, false
 	}
 	var ack struct {
@@ -270,7 +270,7 @@ func (c *caller) publish(at callScope, key, header, value string) (seq uint64, a
 		err := fmt.Errorf("%w to put: %.100q", history.ErrUnreadable, m.data)
 		return 0, client.Attempt{Result: client.Maybe, Err: err}, false
 	}
-	return ack.Seq, client.Attempt{Reply: writeReply(ack.Seq)}, false
+	return ack.Seq, client.Attempt{Reply: newWriteReply(ack.Seq)}, false
 }
 
 var errNoLeader = errors.New("the bucket has no leader")

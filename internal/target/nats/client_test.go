@@ -109,7 +109,7 @@ func errorResponse(code int) string {
 	return fmt.Sprintf(`{"error":{"code":400,"err_code":%d,"description":"no"},"stream":"KV_brownout","seq":0}`, code)
 }
 
-func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
+func TestServerReplyDeterminesOutcomeAndWhetherClientRetries(t *testing.T) {
 	const found = `{"message":{"seq":4,"data":"dg=="}}` // the data is "v" in base64
 	for _, tt := range []struct {
 		name      string
@@ -141,7 +141,7 @@ func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
 			addr := startFakeServer(t, func(subject string) string {
 				mu.Lock()
 				defer mu.Unlock()
-				if subject == apiInfo || (subject == apiConsumerInfo+"k" && n < 4) {
+				if subject == apiStreamInfo || (subject == apiConsumerInfo+"k" && n < 4) {
 					return "{}"
 				}
 				n++
@@ -175,7 +175,7 @@ func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
 
 func TestClientSendsFirstRequestToLeader(t *testing.T) {
 	addr := startFakeServer(t, func(subject string) string {
-		if subject == apiInfo {
+		if subject == apiStreamInfo {
 			return `{"cluster":{"leader":"n2"}}`
 		}
 		return `{"seq":5}`

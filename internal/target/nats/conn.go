@@ -31,32 +31,32 @@ type conn struct {
 
 // A message is a NATS message received from a server.
 type message struct {
-	subject, reply string
+	subject, replySubject string
 
 	status int    // the status code in the header; 0 if there is none
 	header string // the header fields, one per line
 	data   []byte
 }
 
-// noResponders is the status that a server returns when a subject has no subscriber.
-const noResponders = 503
+// statusNoResponders is the status that a server returns when a subject has no subscriber.
+const statusNoResponders = 503
 
-// maxMessageSize is the size in bytes of the largest message that the client reads.
-const maxMessageSize = 64 << 20
+// maxMessageBytes is the size in bytes of the largest message that the client reads.
+const maxMessageBytes = 64 << 20
 
 var errProtocol = fmt.Errorf("%w: not the NATS protocol", history.ErrUnreadable)
 
 func newConn(inbox string, a *access.Access, connect access.DialFunc) *conn {
 	c := &conn{inbox: "_INBOX." + inbox + ".", access: a, login: a.Login()}
 	c.Connect = connect
-	c.Greet = c.greet
-	c.Unasked = answerPings
+	c.Greet = c.handshake
+	c.Unasked = replyToPings
 	return c
 }
 
-// answerPings handles the PING and INFO lines that a server sends unsolicited, so that an idle client keeps its
+// replyToPings handles the PING and INFO lines that a server sends unsolicited, so that an idle client keeps its
 // connection. It reports whether the connection is still usable.
-func answerPings(to *client.Conn) bool {
+func replyToPings(to *client.Conn) bool {
 	// A short deadline is enough, because the data has already arrived.
 	if to.SetDeadline(time.Now().Add(100*time.Millisecond)) != nil {
 		return false
@@ -83,7 +83,7 @@ func (c *conn) request(
 	inbox := c.nextInbox()
 	c.sendBuf = appendMessage(c.sendBuf[:0], subject, inbox, header, data)
 	sent, err = c.Ask(ctx, addr, deadline, c.sendBuf, func(in *bufio.Reader) (err error) {
-		m, err = readAnswer(in, inbox)
+		m, err = readReply(in, inbox)
 		return err
 	})
 	return m, sent, err
@@ -107,17 +107,17 @@ func appendMessage(b []byte, subject, reply, header string, data []byte) []byte 
 	return append(append(b, data...), "\r\n"...)
 }
 
-// readAnswer returns the next message addressed to inbox, and skips all others.
-func readAnswer(in *bufio.Reader, inbox string) (message, error) {
+// readReply returns the next message addressed to inbox, and skips all others.
+func readReply(in *bufio.Reader, inbox string) (message, error) {
 	for {
-		if m, err := readNext(in); err != nil || m.subject == inbox {
+		if m, err := readNextMessage(in); err != nil || m.subject == inbox {
 			return m, err
 		}
 	}
 }
 
-// readNext returns the next MSG or HMSG message, and skips other protocol lines.
-func readNext(in *bufio.Reader) (message, error) {
+// readNextMessage returns the next MSG or HMSG message, and skips other protocol lines.
+func readNextMessage(in *bufio.Reader) (message, error) {
 	for {
 		if err := client.Await(in); err != nil {
 			return message{}, err
@@ -149,7 +149,7 @@ func readMessage(in *bufio.Reader, f []string) (m message, err error) {
 	}
 	m.subject = f[1]
 	if len(f) > 3+count {
-		m.reply = f[3]
+		m.replySubject = f[3]
 	}
 	for i := range count {
 		if sizes[2-count+i], err = strconv.Atoi(f[len(f)-count+i]); err != nil {
@@ -158,7 +158,7 @@ func readMessage(in *bufio.Reader, f []string) (m message, err error) {
 	}
 	header := sizes[0]
 	all := sizes[1]
-	if header < 0 || all < header || all > maxMessageSize {
+	if header < 0 || all < header || all > maxMessageBytes {
 		return m, fmt.Errorf("%w: %.100q", errProtocol, f)
 	}
 	b := make([]byte, all+2)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestReadAnswer(t *testing.T) {
+func TestReadReplySkipsOtherMessagesAndRejectsMalformedInput(t *testing.T) {
 	for _, tt := range []struct {
 		name, in string
 		want     message
@@ -22,7 +22,7 @@ func TestReadAnswer(t *testing.T) {
 		{"a wrong size", "MSG _INBOX.c1.7 1 x\r\n", message{}, errProtocol},
 		{"a message longer than it says", "MSG _INBOX.c1.7 1 2\r\nhello\r\n", message{}, errProtocol},
 	} {
-		m, err := readAnswer(bufio.NewReader(strings.NewReader(tt.in)), "_INBOX.c1.7")
+		m, err := readReply(bufio.NewReader(strings.NewReader(tt.in)), "_INBOX.c1.7")
 		if !errors.Is(err, tt.wrong) {
 			t.Errorf("%s: %v, want %v", tt.name, err, tt.wrong)
 			continue
@@ -34,7 +34,7 @@ func TestReadAnswer(t *testing.T) {
 	}
 }
 
-func TestAppendMessage(t *testing.T) {
+func TestMessageIsEncodedWithAndWithoutHeader(t *testing.T) {
 	for header, want := range map[string]string{
 		"":     "PUB a.b _I.1 2\r\nhi\r\n",
 		"A: 1": "HPUB a.b _I.1 18 20\r\nNATS/1.0\r\nA: 1\r\n\r\nhi\r\n",

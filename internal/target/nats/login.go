@@ -29,7 +29,7 @@ func connectLine(l access.Login) string {
 }
 
 // handshake sets up a new connection: it reads the server's INFO, starts TLS, logs in and subscribes to the inbox.
-func (c *conn) greet(to *client.Conn) error {
+func (c *conn) handshake(to *client.Conn) error {
 	line, err := to.In.ReadString('\n')
 	if err != nil {
 		return fmt.Errorf("read greeting: %w", err)

@@ -18,11 +18,11 @@ import (
 
 // Subjects of a durable consumer's requests.
 const (
-	apiDurable      = "$JS.API.CONSUMER.DURABLE.CREATE." + stream + "."
-	apiConsumerInfo = "$JS.API.CONSUMER.INFO." + stream + "."
+	apiCreateDurableConsumer = "$JS.API.CONSUMER.DURABLE.CREATE." + streamName + "."
+	apiConsumerInfo          = "$JS.API.CONSUMER.INFO." + streamName + "."
 )
 
-func (c *caller) callQueue(at callScope, req history.Request) client.Attempt {
+func (c *caller) callQueue(at callParams, req history.Request) client.Attempt {
 	switch req.Kind {
 	case history.Enqueue:
 		a, _ := c.put(at, req.Key, "", req.Value)
@@ -34,18 +34,18 @@ func (c *caller) callQueue(at callScope, req history.Request) client.Attempt {
 		return c.acknowledge(at, "-NAK", catalog.IDsOf(req))
 	default:
 		a := c.dequeue(at, req.Key, catalog.PullOf(req))
-		c.durables[req.Key] = a.Result == client.Answered
+		c.hasDurableConsumer[req.Key] = a.Result == client.Answered
 		return a
 	}
 }
 
-func (c *caller) dequeue(at callScope, key string, p payload.Pull) client.Attempt {
+func (c *caller) dequeue(at callParams, key string, p payload.Pull) client.Attempt {
 	failed := func(result client.Result, err error) client.Attempt {
-		_, silent := errors.AsType[*client.NoAnswerError](err)
-		return client.Attempt{Result: result, Err: err, Broken: silent || !c.IsOpen(at.addr)}
+		_, noReply := errors.AsType[*client.NoAnswerError](err)
+		return client.Attempt{Result: result, Err: err, Broken: noReply || !c.IsOpen(at.addr)}
 	}
-	if !c.durables[key] {
-		if err := c.createDurable(at, key, p); err != nil {
+	if !c.hasDurableConsumer[key] {
+		if err := c.ensureDurableConsumer(at, key, p); err != nil {
 			return failed(client.Never, fmt.Errorf("create the consumer: %w", err))
 		}
 	}
@@ -71,43 +71,43 @@ func (c *caller) dequeue(at callScope, key string, p payload.Pull) client.Attemp
 }
 
 // ensureDurableConsumer creates the durable consumer for a queue's key, unless that consumer exists.
-func (c *caller) createDurable(at callScope, key string, p payload.Pull) error {
+func (c *caller) ensureDurableConsumer(at callParams, key string, p payload.Pull) error {
 	const notFound = 10014
 	err := c.callAPI(at, apiConsumerInfo+key, nil, new(struct{}))
 	if e, ok := errors.AsType[*apiError](err); !ok || e.ErrCode != notFound {
 		return err
 	}
 	// These values cannot fail to encode.
-	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": map[string]any{
+	body, _ := json.Marshal(map[string]any{"stream_name": streamName, "config": map[string]any{
 		"durable_name": key, "filter_subject": keyPrefix + key, "deliver_policy": "all", "ack_policy": "explicit",
 		"ack_wait": time.Duration(p.AckTimeoutMS) * time.Millisecond, "max_deliver": -1, "max_ack_pending": -1,
 	}})
-	return c.callAPI(at, apiDurable+key, body, new(struct{}))
+	return c.callAPI(at, apiCreateDurableConsumer+key, body, new(struct{}))
 }
 
 // pullItems fetches the available messages, or waits for the first one. The server ends a partial batch with a status
 // message.
-func (c *caller) pullItems(at callScope, key string, p payload.Pull) ([]payload.Item, error) {
+func (c *caller) pullItems(at callParams, key string, p payload.Pull) ([]payload.Item, error) {
 	inbox := c.nextInbox()
 	wait := time.Duration(p.WaitMS) * time.Millisecond
-	c.sendBuf = appendMessage(c.sendBuf[:0], apiNext+key, inbox, "",
+	c.sendBuf = appendMessage(c.sendBuf[:0], apiNextMessage+key, inbox, "",
 		fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, p.Max, wait))
 	items := []payload.Item{}
 	var refusal error
 	_, err := c.Ask(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) error {
 		for len(items) < p.Max && refusal == nil {
-			m, err := readNext(in)
-			switch consumer, _, _ := m.delivery(); {
+			m, err := readNextMessage(in)
+			switch consumer, _, _ := m.parseDeliveryInfo(); {
 			case err != nil:
 				return err
 			case m.subject == inbox && (m.status == 404 || m.status == 408):
 				return nil
-			case m.subject == inbox && m.status == noResponders:
+			case m.subject == inbox && m.status == statusNoResponders:
 				refusal = errNoLeader
 			case m.subject == inbox:
 				refusal = fmt.Errorf("the consumer answered with status %d", m.status)
 			case consumer == key:
-				items = append(items, payload.Item{ID: m.reply, Value: string(m.data)})
+				items = append(items, payload.Item{ID: m.replySubject, Value: string(m.data)})
 			}
 		}
 		return nil
@@ -116,7 +116,7 @@ func (c *caller) pullItems(at callScope, key string, p payload.Pull) ([]payload.
 }
 
 // acknowledge sends an ack or nack for each delivery, and waits until the consumer has confirmed the last one.
-func (c *caller) acknowledge(at callScope, word string, ids []string) client.Attempt {
+func (c *caller) acknowledge(at callParams, word string, ids []string) client.Attempt {
 	inbox := c.nextInbox()
 	c.sendBuf = c.sendBuf[:0]
 	for i, id := range ids {
@@ -128,7 +128,7 @@ func (c *caller) acknowledge(at callScope, word string, ids []string) client.Att
 	}
 	var m message
 	sent, err := c.Ask(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) (err error) {
-		m, err = readAnswer(in, inbox)
+		m, err = readReply(in, inbox)
 		return err
 	})
 	switch {

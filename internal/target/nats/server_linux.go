@@ -27,10 +27,10 @@ const maxReplicas = 5
 // Server runs a NATS server with JetStream on each node of a cluster.
 type Server struct {
 	kind.Installed
-	monitor       inside.HTTP
-	bucketCreator bucketCreator
-	systemAccount bool          // whether the servers get a system account; set by AllowMemberChanges
-	snapshots     atomic.Uint64 // the number of "snapshot complete" advisories received
+	monitor            inside.HTTP
+	bucketCreator      bucketCreator
+	systemAccount      bool          // whether the servers get a system account; set by AllowMemberChanges
+	completedSnapshots atomic.Uint64 // the number of "snapshot complete" advisories received
 }
 
 // Open is the target's [kind.Constructor].
@@ -85,12 +85,12 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	return cluster.Command{
 		Argv:  []string{path, "--config", "/" + configFile},
 		Env:   t.GoEnv(n),
-		Files: kind.WithTLSFiles(n, map[string][]byte{configFile: t.configuration(n, config)}),
+		Files: kind.WithTLSFiles(n, map[string][]byte{configFile: t.configFileContents(n, config)}),
 	}
 }
 
-// configuration returns the contents of a node's configuration file.
-func (t *Server) configuration(n *cluster.Node, config map[string]string) []byte {
+// configFileContents returns the contents of a node's configuration file.
+func (t *Server) configFileContents(n *cluster.Node, config map[string]string) []byte {
 	anyAddr := "0.0.0.0"
 	if cluster.HasIP6() {
 		anyAddr = "::" // This address accepts IPv4 connections too.
@@ -113,8 +113,8 @@ func (t *Server) configuration(n *cluster.Node, config map[string]string) []byte
 			strings.Join(routes, ", "))
 	}
 	if t.systemAccount {
-		line("accounts { $SYS { users: [{user: %s, password: %[1]s}] } }", operator)
+		line("accounts { $SYS { users: [{user: %s, password: %[1]s}] } }", systemUser)
 	}
-	line("%s%s", accessLines(n.Access(), config[settingConf]), config[settingConf])
+	line("%s%s", accessConfigLines(n.Access(), config[settingConf]), config[settingConf])
 	return b.Bytes()
 }

@@ -34,7 +34,7 @@ var natsBinary = needs.Need{Name: "nats", External: true, Probe: func() error {
 	return needs.AtLeast(path, version, "2.15")
 }}
 
-func TestOpenRejectsInvalidSettings(t *testing.T) {
+func TestInvalidSettingsAreRejected(t *testing.T) {
 	for _, tt := range []struct {
 		config map[string]string
 		nodes  int
@@ -54,13 +54,13 @@ func TestOpenRejectsInvalidSettings(t *testing.T) {
 func TestConfigurationHasSettingsAndRoutesToPeers(t *testing.T) {
 	s := &Server{Installed: kind.Installed{Config: map[string]string{settingSync: syncAlways, settingConf: "max_payload: 8MB"}}}
 	n := cluster.NewNode(t.TempDir(), 1, 3)
-	text := string(s.configuration(n, s.Config))
+	text := string(s.configFileContents(n, s.Config))
 	for _, part := range []string{"server_name: n2\n", `sync_interval: "always"`, `["nats://10.77.0.1:6222", "nats://10.77.0.3:6222"]`, "max_payload: 8MB\n"} {
 		if !strings.Contains(text, part) {
 			t.Errorf("no %s in\n%s", part, text)
 		}
 	}
-	if alone := string(s.configuration(cluster.NewNode(t.TempDir(), 0, 1), s.Config)); strings.Contains(alone,
+	if alone := string(s.configFileContents(cluster.NewNode(t.TempDir(), 0, 1), s.Config)); strings.Contains(alone,
 		"cluster {") {
 		t.Errorf("a cluster of one:\n%s", alone)
 	}
@@ -89,8 +89,8 @@ func TestStatusComesFromBucketRaftGroup(t *testing.T) {
 	}
 }
 
-// TestExternalKeyValueClients runs each kind of operation, and then writes and reads after the leader is killed.
-func TestExternalKeyValueClients(t *testing.T) {
+// TestExternalKeyValueOperationsWorkAcrossLeaderFailure runs each kind of operation, and then writes and reads after the leader is killed.
+func TestExternalKeyValueOperationsWorkAcrossLeaderFailure(t *testing.T) {
 	needs.Host(t, needs.Root, natsBinary)
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
@@ -150,7 +150,7 @@ func TestExternalKeyValueClients(t *testing.T) {
 	}
 }
 
-func TestExternalStreams(t *testing.T) {
+func TestExternalPublishedMessagesAreConsumedInOrder(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, natsBinary)
 	target, err := Open(plan.Target{Nodes: 3}, "")
@@ -161,7 +161,7 @@ func TestExternalStreams(t *testing.T) {
 	targettest.Streams(t, dial(t, targettest.Clients(targettest.Up(t, target, cluster.Config{}))))
 }
 
-func TestExternalQueues(t *testing.T) {
+func TestExternalQueueRedeliversUnacknowledgedMessages(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, natsBinary)
 	target, err := Open(plan.Target{Nodes: 1}, "")

@@ -105,9 +105,9 @@ type bucketCreator struct {
 	created     bool      // whether the bucket was created; set only in a single-node cluster
 }
 
-// createInterval is the minimum time between attempts to create the bucket. Servers reject the request until they have
+// bucketCreateInterval is the minimum time between attempts to create the bucket. Servers reject the request until they have
 // found each other.
-const createInterval = 100 * time.Millisecond
+const bucketCreateInterval = 100 * time.Millisecond
 
 func (m *bucketCreator) create(ctx context.Context, n *cluster.Node) error {
 	if !m.mu.TryLock() {
@@ -120,17 +120,17 @@ func (m *bucketCreator) create(ctx context.Context, n *cluster.Node) error {
 	if time.Now().Before(m.nextAttempt) {
 		return errors.New("the bucket could not be created yet")
 	}
-	defer func() { m.nextAttempt = time.Now().Add(createInterval) }()
+	defer func() { m.nextAttempt = time.Now().Add(bucketCreateInterval) }()
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	c := newConn("make", n.Access(), inside.Dialer(n))
 	defer c.Close()
-	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, apiCreate, "", m.streamConfig(len(n.Peers())))
+	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, apiCreateStream, "", m.streamConfig(len(n.Peers())))
 	if err != nil {
 		return fmt.Errorf("create the bucket: %w", err)
 	}
-	if answer.status == noResponders {
+	if answer.status == statusNoResponders {
 		return errors.New("create the bucket: no responders")
 	}
 	var response struct {
@@ -158,7 +158,7 @@ func (m *bucketCreator) streamConfig(replicas int) []byte {
 		perSubject = -1
 	}
 	b, _ := json.Marshal(map[string]any{
-		"name": stream, "subjects": []string{keyPrefix + ">"}, "num_replicas": replicas, "storage": "file",
+		"name": streamName, "subjects": []string{keyPrefix + ">"}, "num_replicas": replicas, "storage": "file",
 		"retention": retention, "discard": "new",
 		"max_msgs_per_subject": perSubject, "max_msgs": -1, "max_bytes": -1, "max_consumers": -1, "max_msg_size": -1,
 		"duplicate_window": 2 * time.Minute, "allow_rollup_hdrs": true, "deny_delete": true, "allow_direct": true,

@@ -19,76 +19,76 @@ import (
 
 // Subjects of a consumer's requests.
 const (
-	apiConsumer = "$JS.API.CONSUMER.CREATE." + stream
-	apiNext     = "$JS.API.CONSUMER.MSG.NEXT." + stream + "."
+	apiCreateConsumer = "$JS.API.CONSUMER.CREATE." + streamName
+	apiNextMessage    = "$JS.API.CONSUMER.MSG.NEXT." + streamName + "."
 )
 
 // A streamCursor is the client's read position in a stream, held by an ephemeral pull consumer. The consumer exists on
 // only one replica, and is replaced after any error.
-type cursor struct {
-	name, key string
-	from      int64 // the offset at which the next fetch continues
-	delivered int64 // the consumer sequence number of the last delivered message
-	started   bool  // whether the consumer has reached the requested start offset
+type streamCursor struct {
+	name, key       string
+	nextOffset      int64 // the offset at which the next fetch continues
+	lastDeliverySeq int64 // the consumer sequence number of the last delivered message
+	reachedStart    bool  // whether the consumer has reached the requested start offset
 }
 
 // consume fetches a batch of messages from a stream. It changes no message, so every failure may be retried.
-func (c *caller) consume(at callScope, req history.Request) client.Attempt {
+func (c *caller) consume(at callParams, req history.Request) client.Attempt {
 	f := catalog.FetchOf(req)
 	var err error
-	if c.cursor.name == "" || c.cursor.key != req.Key || c.cursor.from != f.From {
+	if c.cursor.name == "" || c.cursor.key != req.Key || c.cursor.nextOffset != f.From {
 		err = c.createCursor(at, req.Key, f.From)
 	}
 	batch := catalog.Batch{Messages: []catalog.Message{}}
 	if err == nil {
-		err = c.pull(at, f, &batch)
+		err = c.pullBatch(at, f, &batch)
 	}
 	if err != nil {
-		c.cursor = cursor{}
-		_, silent := errors.AsType[*client.NoAnswerError](err)
-		return client.Attempt{Result: client.Never, Err: err, Broken: silent || !c.IsOpen(at.addr)}
+		c.cursor = streamCursor{}
+		_, noReply := errors.AsType[*client.NoAnswerError](err)
+		return client.Attempt{Result: client.Never, Err: err, Broken: noReply || !c.IsOpen(at.addr)}
 	}
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: catalog.Encode(batch)}}
 }
 
-func (c *caller) createCursor(at callScope, key string, from int64) error {
+func (c *caller) createCursor(at callParams, key string, from int64) error {
 	name, err := c.createConsumer(at, from, map[string]any{
 		"filter_subject": keyPrefix + key, "inactive_threshold": 10 * time.Second,
 	})
-	c.cursor = cursor{name: name, key: key, from: from}
+	c.cursor = streamCursor{name: name, key: key, nextOffset: from}
 	return err
 }
 
 // createConsumer creates an ephemeral consumer with one replica in memory and no acknowledgements. It returns
 // its name.
-func (c *conn) createConsumer(at callScope, from int64, config map[string]any) (string, error) {
+func (c *conn) createConsumer(at callParams, from int64, config map[string]any) (string, error) {
 	config["deliver_policy"] = "by_start_sequence"
 	config["opt_start_seq"] = max(from, 1)
 	config["ack_policy"] = "none"
 	config["num_replicas"] = 1
 	config["mem_storage"] = true
 	// These values cannot fail to encode.
-	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": config})
+	body, _ := json.Marshal(map[string]any{"stream_name": streamName, "config": config})
 	var created struct {
 		Name string `json:"name"`
 	}
-	if err := c.callAPI(at, apiConsumer, body, &created); err != nil {
+	if err := c.callAPI(at, apiCreateConsumer, body, &created); err != nil {
 		return "", fmt.Errorf("create a consumer: %w", err)
 	}
 	return created.Name, nil
 }
 
-// pull fetches the available messages into batch, or waits for the first one. The server ends a partial batch with a
+// pullBatch fetches the available messages into batch, or waits for the first one. The server ends a partial batch with a
 // status message.
-func (c *caller) pull(at callScope, f catalog.Fetch, batch *catalog.Batch) error {
+func (c *caller) pullBatch(at callParams, f catalog.Fetch, batch *catalog.Batch) error {
 	inbox := c.nextInbox()
-	c.sendBuf = appendMessage(c.sendBuf[:0], apiNext+c.cursor.name, inbox, "",
+	c.sendBuf = appendMessage(c.sendBuf[:0], apiNextMessage+c.cursor.name, inbox, "",
 		fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, f.Max, time.Duration(f.WaitMS)*time.Millisecond))
 	var consumerErr error
 	_, err := c.Ask(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) error {
 		for count := 0; count < f.Max && consumerErr == nil; {
-			m, err := readNext(in)
-			switch name, offset, number := m.delivery(); {
+			m, err := readNextMessage(in)
+			switch name, offset, number := m.parseDeliveryInfo(); {
 			case err != nil:
 				return err
 			case m.subject == inbox && (m.status == 404 || m.status == 408):
@@ -96,18 +96,18 @@ func (c *caller) pull(at callScope, f catalog.Fetch, batch *catalog.Batch) error
 			case m.subject == inbox:
 				consumerErr = fmt.Errorf("the consumer answered with status %d", m.status)
 			case name != c.cursor.name:
-			case number != c.cursor.delivered+1:
+			case number != c.cursor.lastDeliverySeq+1:
 				// NATS may drop a message in transit, and only a gap in the delivery numbers reveals that.
-				consumerErr = fmt.Errorf("delivery %d of the consumer follows delivery %d", number, c.cursor.delivered)
+				consumerErr = fmt.Errorf("delivery %d of the consumer follows delivery %d", number, c.cursor.lastDeliverySeq)
 			default:
 				count++
-				c.cursor.delivered = number
+				c.cursor.lastDeliverySeq = number
 				// A lagging replica starts a new consumer at the end of its own log, which may be before the requested
 				// offset.
-				c.cursor.started = c.cursor.started || offset >= f.From
-				if c.cursor.started {
+				c.cursor.reachedStart = c.cursor.reachedStart || offset >= f.From
+				if c.cursor.reachedStart {
 					batch.Messages = append(batch.Messages, catalog.Message{Offset: offset, Value: string(m.data)})
-					c.cursor.from = max(c.cursor.from, offset+1)
+					c.cursor.nextOffset = max(c.cursor.nextOffset, offset+1)
 				}
 			}
 		}
@@ -119,12 +119,12 @@ func (c *caller) pull(at callScope, f catalog.Fetch, batch *catalog.Batch) error
 	return errors.Join(err, consumerErr)
 }
 
-// delivery returns the name of the consumer that delivered m, and m's sequence numbers in the stream and in the
+// parseDeliveryInfo returns the name of the consumer that delivered m, and m's sequence numbers in the stream and in the
 // consumer. It parses them from the reply subject,
 // $JS.ACK[.DOMAIN.ACCOUNT].STREAM.CONSUMER.COUNT.OFFSET.NUMBER.TIME.PENDING.
-func (m message) delivery() (consumer string, offset, number int64) {
+func (m message) parseDeliveryInfo() (consumer string, offset, number int64) {
 	const short, long = 9, 11 // the number of tokens without and with DOMAIN and ACCOUNT
-	f := strings.Split(m.reply, ".")
+	f := strings.Split(m.replySubject, ".")
 	if len(f) >= long {
 		f = f[long-short:]
 	}

@@ -12,7 +12,7 @@ import (
 
 // Open must reject a version that cannot read brownout's configuration. Otherwise the server would exit and be blamed
 // for it.
-func TestOldServersAreUnsupported(t *testing.T) {
+func TestOldServerVersionsAreRejected(t *testing.T) {
 	for version, supported := range map[string]bool{"1.4.1": false, "2.9.10": false, "2.10.0": true, "3.0.0": true} {
 		dir := t.TempDir()
 		t.Setenv(install.DirEnv, dir)

@@ -18,42 +18,42 @@ import (
 // A watch is an ordered consumer of the bucket, as in the NATS client libraries: ephemeral, with one replica in memory
 // and no acknowledgements. Its messages arrive at most once, so a gap in their sequence numbers ends the watch.
 type watch struct {
-	conn    *conn
-	from    int64
-	answers chan catalog.Answer // receives each event; the final answer has Closed set
-	closed  chan struct{}
+	conn          *conn
+	startRevision int64
+	events        chan catalog.Answer // receives each event; the final answer has Closed set
+	closed        chan struct{}
 }
 
 const (
-	watchHeartbeat       = 500 * time.Millisecond
-	watchReadTimeout     = 4 * watchHeartbeat // a watch ends if it receives nothing for this long
-	watchInactiveTimeout = 5 * time.Second    // the server removes an abandoned consumer after this long
-	statusControl        = 100                // the status of heartbeats and flow control
+	watchHeartbeatInterval = 500 * time.Millisecond
+	watchReadTimeout       = 4 * watchHeartbeatInterval // a watch ends if it receives nothing for this long
+	watchInactiveTimeout   = 5 * time.Second            // the server removes an abandoned consumer after this long
+	statusControl          = 100                        // the status of heartbeats and flow control
 )
 
-func isWatch(kind history.Kind) bool {
+func isWatchOp(kind history.Kind) bool {
 	return kind == catalog.Revision || kind == catalog.Watch || kind == catalog.Poll
 }
 
-// writeReply returns the reply to a successful write. The write's revision is its sequence number in the bucket's
+// newWriteReply returns the reply to a successful write. The write's revision is its sequence number in the bucket's
 // stream.
-func writeReply(sequence uint64) history.Reply {
+func newWriteReply(sequence uint64) history.Reply {
 	return history.Reply{Outcome: history.OK, Data: catalog.Answer{Revision: int64(sequence)}.Data()}
 }
 
 // callWatch runs a Revision, Watch or Poll operation.
-func (c *caller) callWatch(at callScope, req history.Request) client.Attempt {
+func (c *caller) callWatch(at callParams, req history.Request) client.Attempt {
 	var a catalog.Answer
 	var err error
 	switch req.Kind {
 	case catalog.Revision:
-		a, err = c.lastSequence(at)
+		a, err = c.queryBucketRevision(at)
 	case catalog.Watch:
 		// The bucket keeps only the latest value of a key, so a watch may skip earlier writes.
 		a.Coalesces = true
 		err = c.openWatch(at, catalog.QueryOf(req).From)
 	default:
-		a = c.poll(at.ctx, time.Duration(catalog.QueryOf(req).WaitMS)*time.Millisecond)
+		a = c.pollWatch(at.ctx, time.Duration(catalog.QueryOf(req).WaitMS)*time.Millisecond)
 	}
 	if err != nil {
 		return client.Attempt{Result: client.Refused, Err: err} // The watcher then tries another node.
@@ -62,12 +62,12 @@ func (c *caller) callWatch(at callScope, req history.Request) client.Attempt {
 }
 
 // callAPI sends a request to JetStream's API and decodes the response into result.
-func (c *conn) callAPI(at callScope, subject string, body []byte, result any) error {
+func (c *conn) callAPI(at callParams, subject string, body []byte, result any) error {
 	m, _, err := c.request(at.ctx, at.addr, at.deadline, subject, "", body)
 	if err != nil {
 		return err
 	}
-	if m.status == noResponders {
+	if m.status == statusNoResponders {
 		return errNoLeader
 	}
 	var answer struct {
@@ -84,21 +84,21 @@ func (c *conn) callAPI(at callScope, subject string, body []byte, result any) er
 
 // queryBucketRevision returns the bucket's revision, which is the last sequence number of its stream. A partitioned
 // leader may reply with an old revision.
-func (c *caller) lastSequence(at callScope) (catalog.Answer, error) {
+func (c *caller) queryBucketRevision(at callParams) (catalog.Answer, error) {
 	var info struct {
 		State struct {
 			Last int64 `json:"last_seq"`
 		} `json:"state"`
 	}
-	err := c.callAPI(at, apiInfo, nil, &info)
+	err := c.callAPI(at, apiStreamInfo, nil, &info)
 	return catalog.Answer{Revision: info.State.Last, Stale: true}, err
 }
 
 // openWatch replaces the client's watch. It subscribes on a connection of its own before it creates the consumer.
-func (c *caller) openWatch(at callScope, from int64) error {
+func (c *caller) openWatch(at callParams, from int64) error {
 	c.closeWatch()
 	name := "w" + strconv.FormatInt(clientCount.Add(1), 10)
-	w := &watch{from: from, answers: make(chan catalog.Answer), closed: make(chan struct{})}
+	w := &watch{startRevision: from, events: make(chan catalog.Answer), closed: make(chan struct{})}
 	w.conn = newConn(name, c.access, c.Connect)
 	subject := "_INBOX." + name // A consumer delivers only to a subscription without wildcards.
 	err := w.conn.Open(at.ctx, at.addr, at.deadline)
@@ -108,7 +108,7 @@ func (c *caller) openWatch(at callScope, from int64) error {
 	if err == nil {
 		_, err = c.createConsumer(at, from, map[string]any{
 			"deliver_subject": subject, "max_deliver": 1, "flow_control": true,
-			"idle_heartbeat": watchHeartbeat, "inactive_threshold": watchInactiveTimeout,
+			"idle_heartbeat": watchHeartbeatInterval, "inactive_threshold": watchInactiveTimeout,
 		})
 	}
 	if err != nil {
@@ -140,7 +140,7 @@ func (c *caller) IsOpen(addr string) bool {
 	return (c.watch != nil && c.watch.conn.To(addr) != nil) || c.conn.IsOpen(addr)
 }
 
-func (c *caller) poll(ctx context.Context, wait time.Duration) (a catalog.Answer) {
+func (c *caller) pollWatch(ctx context.Context, wait time.Duration) (a catalog.Answer) {
 	if c.watch == nil {
 		return catalog.Answer{Closed: "the watch has ended"}
 	}
@@ -149,7 +149,7 @@ func (c *caller) poll(ctx context.Context, wait time.Duration) (a catalog.Answer
 	select {
 	case <-ctx.Done():
 	case <-timer.C:
-	case a = <-c.watch.answers:
+	case a = <-c.watch.events:
 	}
 	if a.Closed != "" {
 		c.closeWatch()
@@ -163,13 +163,13 @@ func (w *watch) receive(conn *client.Conn) {
 		var a catalog.Answer
 		if e, err := nextEvent(conn, &delivered); err != nil {
 			a.Closed = err.Error()
-		} else if e.Revision >= w.from {
+		} else if e.Revision >= w.startRevision {
 			a.Events = []catalog.Entry{e}
 		} else {
 			continue // Skip older events. If w.from is beyond the stream's end, NATS starts the consumer at the end.
 		}
 		select {
-		case w.answers <- a:
+		case w.events <- a:
 		case <-w.closed:
 			return
 		}
@@ -203,7 +203,7 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 			if m.status == 0 {
 				return decodeEvent(m, delivered)
 			}
-			err = answerControl(conn, m, *delivered)
+			err = replyToControlMessage(conn, m, *delivered)
 		}
 		if err != nil {
 			return e, err
@@ -211,18 +211,18 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 	}
 }
 
-var errDropped = errors.New("messages of the consumer were dropped on the way")
+var errMessagesDropped = errors.New("messages of the consumer were dropped on the way")
 
 // decodeEvent converts a consumer's message to an event and increments delivered. It returns errMessagesDropped if the
 // consumer's sequence number has a gap.
 func decodeEvent(m message, delivered *int64) (e catalog.Entry, err error) {
-	_, revision, number := m.delivery()
+	_, revision, number := m.parseDeliveryInfo()
 	if revision == 0 {
-		return e, fmt.Errorf("%w: the reply subject %.100q", errProtocol, m.reply)
+		return e, fmt.Errorf("%w: the reply subject %.100q", errProtocol, m.replySubject)
 	}
 	*delivered++
 	if number != *delivered {
-		return e, errDropped
+		return e, errMessagesDropped
 	}
 	key := strings.TrimPrefix(m.subject, keyPrefix)
 	return catalog.Entry{
@@ -233,14 +233,14 @@ func decodeEvent(m message, delivered *int64) (e catalog.Entry, err error) {
 
 // replyToControlMessage replies to a heartbeat or flow-control message. It returns errMessagesDropped if the message
 // shows that the consumer sent a different number of messages than were delivered.
-func answerControl(conn io.Writer, m message, delivered int64) (err error) {
+func replyToControlMessage(conn io.Writer, m message, delivered int64) (err error) {
 	if m.status != statusControl {
 		return fmt.Errorf("the consumer ended with status %d", m.status)
 	}
 	if last := m.headerField("Nats-Last-Consumer"); last != "" && last != strconv.FormatInt(delivered, 10) {
-		return errDropped
+		return errMessagesDropped
 	}
-	for _, subject := range []string{m.reply, m.headerField("Nats-Consumer-Stalled")} {
+	for _, subject := range []string{m.replySubject, m.headerField("Nats-Consumer-Stalled")} {
 		if subject != "" && err == nil {
 			_, err = fmt.Fprintf(conn, "PUB %s 0\r\n\r\n", subject)
 		}
