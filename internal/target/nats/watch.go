@@ -166,7 +166,8 @@ func (w *watch) receive(conn *client.Conn) {
 		} else if e.Revision >= w.startRevision {
 			a.Events = []catalog.Entry{e}
 		} else {
-			continue // Skip older events. If w.from is beyond the stream's end, NATS starts the consumer at the end.
+			// Skip older events. If w.startRevision is beyond the stream's end, NATS starts the consumer at the end.
+			continue
 		}
 		select {
 		case w.events <- a:
