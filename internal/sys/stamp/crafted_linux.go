@@ -39,11 +39,11 @@ type Crafted struct {
 	numSends atomic.Uint32
 }
 
-const etherLen, ipLen, udpLen, tcpLen = 14, 20, 8, 20
+const etherHeaderLen, ipHeaderLen, udpHeaderLen, tcpHeaderLen = 14, 20, 8, 20
 
 // TCPExtra is how many bytes longer a TCP header is than a UDP header. A crafted TCP packet omits that many bytes from
 // the end of its datagram, so that it is as large as the UDP packet would be.
-const TCPExtra = tcpLen - udpLen
+const TCPExtra = tcpHeaderLen - udpHeaderLen
 
 // OpenCrafted opens a socket on a device inside ns. buffer is the size of its send and receive buffers in bytes.
 func OpenCrafted(ns *os.File, device string, f Flow, buffer int) (*Crafted, error) {
@@ -63,13 +63,13 @@ func (c *Crafted) open(device string, buffer int) error {
 	if err != nil {
 		return err
 	}
-	ofFlow := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: etherLen + 16},
+	flowFilter := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: etherHeaderLen + 16},
 		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: c.flow.address(), Jf: 1},
 		{Code: unix.BPF_RET, K: maxDatagramSize},
 		{Code: unix.BPF_RET},
 	}
-	filter := unix.SockFprog{Len: uint16(len(ofFlow)), Filter: &ofFlow[0]}
+	filter := unix.SockFprog{Len: uint16(len(flowFilter)), Filter: &flowFilter[0]}
 	err = cmp.Or(
 		unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &filter),
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, netns.ProbeMark),
@@ -105,23 +105,23 @@ func (c *Crafted) Send(to *Crafted, datagrams [][]byte) {
 func (f Flow) buildPacket(source uint32, datagram []byte) []byte {
 	const dontFragment, ack = 0x40, 0x10
 	be := binary.BigEndian
-	p := make([]byte, ipLen+udpLen+len(datagram))
+	p := make([]byte, ipHeaderLen+udpHeaderLen+len(datagram))
 	copy(p, []byte{0x45, 0, 0, 0, 0, 0, dontFragment, 0, netns.CraftedTTL, f.Protocol})
 	be.PutUint16(p[2:], uint16(len(p)))
 	be.PutUint32(p[12:], f.address())
 	be.PutUint32(p[16:], f.address())
-	be.PutUint16(p[10:], checksum(p[:ipLen], 0))
-	t := p[ipLen:]
+	be.PutUint16(p[10:], checksum(p[:ipHeaderLen], 0))
+	t := p[ipHeaderLen:]
 	be.PutUint16(t, f.Ports[source])
 	be.PutUint16(t[2:], f.Ports[1-source])
 	if f.Protocol == unix.IPPROTO_TCP {
-		t[12] = tcpLen / 4 << 4
+		t[12] = tcpHeaderLen / 4 << 4
 		t[13] = ack
-		copy(t[tcpLen:], datagram)
+		copy(t[tcpHeaderLen:], datagram)
 		be.PutUint16(t[16:], transportChecksum(p))
 	} else {
 		be.PutUint16(t[4:], uint16(len(t)))
-		copy(t[udpLen:], datagram)
+		copy(t[udpHeaderLen:], datagram)
 		be.PutUint16(t[6:], transportChecksum(p))
 	}
 	return p
@@ -130,11 +130,11 @@ func (f Flow) buildPacket(source uint32, datagram []byte) []byte {
 // Receive is like [Socket.Receive], but passes only packets with correct checksums to f.
 func (c *Crafted) Receive(f func(datagram []byte, at time.Duration)) {
 	c.socket.Receive(func(frame []byte, at time.Duration) {
-		switch p := frame[etherLen:]; {
-		case len(p) < ipLen+tcpLen || checksum(p[:ipLen], 0) != 0:
+		switch p := frame[etherHeaderLen:]; {
+		case len(p) < ipHeaderLen+tcpHeaderLen || checksum(p[:ipHeaderLen], 0) != 0:
 			c.Corrupted.Add(1)
 		case p[9] == unix.IPPROTO_ICMP:
-			if p[ipLen] == 3 && p[ipLen+1] == 4 && checksum(p[ipLen:], 0) == 0 {
+			if p[ipHeaderLen] == 3 && p[ipHeaderLen+1] == 4 && checksum(p[ipHeaderLen:], 0) == 0 {
 				c.TooBig.Add(1)
 			}
 		case len(frame) < maxDatagramSize && transportChecksum(p) != 0:
@@ -142,14 +142,14 @@ func (c *Crafted) Receive(f func(datagram []byte, at time.Duration)) {
 			// not verified.
 			c.Corrupted.Add(1)
 		case p[9] == unix.IPPROTO_TCP:
-			f(p[ipLen+tcpLen:], at)
+			f(p[ipHeaderLen+tcpHeaderLen:], at)
 		default:
-			f(p[ipLen+udpLen:], at)
+			f(p[ipHeaderLen+udpHeaderLen:], at)
 		}
 	})
 }
 
-func transportChecksum(p []byte) uint16 { return checksum(p[12:], int(p[9])+len(p)-ipLen) }
+func transportChecksum(p []byte) uint16 { return checksum(p[12:], int(p[9])+len(p)-ipHeaderLen) }
 
 // checksum returns the Internet checksum (RFC 1071) of b, starting from an initial sum.
 func checksum(b []byte, sum int) uint16 {

@@ -31,10 +31,10 @@ type Socket struct {
 	sendBatch messageBatch
 	destAddrs [batchSize]unix.RawSockaddrInet4
 
-	recvMu    sync.Mutex
-	recvBatch messageBatch
-	data      []byte
-	oob       []byte
+	recvMu     sync.Mutex
+	recvBatch  messageBatch
+	recvBuf    []byte
+	controlBuf []byte
 }
 
 // A messageBatch holds the message headers and I/O vectors for sendmmsg(2) or recvmmsg(2).
@@ -60,9 +60,9 @@ func Open(ns *os.File, ip netip.Addr, buffer int) (*Socket, error) {
 }
 
 func newSocket() *Socket {
-	s := &Socket{fd: -1, data: make([]byte, batchSize*maxDatagramSize), oob: make([]byte, batchSize*controlSize)}
+	s := &Socket{fd: -1, recvBuf: make([]byte, batchSize*maxDatagramSize), controlBuf: make([]byte, batchSize*controlSize)}
 	for i := range batchSize {
-		s.recvBatch.iov[i].Base = &s.data[i*maxDatagramSize]
+		s.recvBatch.iov[i].Base = &s.recvBuf[i*maxDatagramSize]
 		s.recvBatch.iov[i].SetLen(maxDatagramSize)
 	}
 	return s
@@ -181,7 +181,7 @@ func (s *Socket) Receive(f func(datagram []byte, at time.Duration)) {
 			h := &s.recvBatch.msg[i].hdr
 			h.Iov = &s.recvBatch.iov[i]
 			h.SetIovlen(1)
-			h.Control = &s.oob[i*controlSize]
+			h.Control = &s.controlBuf[i*controlSize]
 			h.SetControllen(controlSize)
 		}
 		n, errno := s.batchSyscall(unix.SYS_RECVMMSG, &s.recvBatch, batchSize)
@@ -193,8 +193,8 @@ func (s *Socket) Receive(f func(datagram []byte, at time.Duration)) {
 		}
 		for i := range n {
 			m := &s.recvBatch.msg[i]
-			f(s.data[i*maxDatagramSize:i*maxDatagramSize+min(int(m.len), maxDatagramSize)],
-				parseTimestamp(s.oob[i*controlSize:i*controlSize+int(m.hdr.Controllen)]))
+			f(s.recvBuf[i*maxDatagramSize:i*maxDatagramSize+min(int(m.len), maxDatagramSize)],
+				parseTimestamp(s.controlBuf[i*controlSize:i*controlSize+int(m.hdr.Controllen)]))
 		}
 		if n < batchSize {
 			return

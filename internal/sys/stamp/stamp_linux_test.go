@@ -46,11 +46,11 @@ func TestDatagramsArriveInOrderWithKernelTimestamps(t *testing.T) {
 	if seen != n {
 		t.Errorf("%d of %d datagrams came in", seen, n)
 	}
-	var train []byte
+	var segments []byte
 	for i := range n {
-		train = binary.BigEndian.AppendUint32(append(train, make([]byte, 996)...), uint32(i))
+		segments = binary.BigEndian.AppendUint32(append(segments, make([]byte, 996)...), uint32(i))
 	}
-	if !a.SendSegments(b.Addr(), train, 1000) {
+	if !a.SendSegments(b.Addr(), segments, 1000) {
 		t.Skip("the kernel does not segment UDP")
 	}
 	seen = 0
