@@ -119,20 +119,20 @@ func TestServerReplyDeterminesOutcomeAndWhetherClientRetries(t *testing.T) {
 		again     bool // whether the client should retry
 	}{
 		{"acknowledged", putRequest, "", `{"stream":"KV_brownout","seq":5}`, history.OK, false},
-		{"nobody leads", putRequest, "", "nobody", history.Fail, true},
+		{"the bucket has no leader", putRequest, "", "nobody", history.Fail, true},
 		{"refused before it was proposed", putRequest, "", errorResponse(10008), history.Fail, true},
 		{"too large", putRequest, "", errorResponse(10054), history.Fail, false},
 		{"the store failed", putRequest, "", errorResponse(10077), history.Unknown, false},
 		{"no acknowledgement", putRequest, "", `{"stream":"KV_brownout"}`, history.Unknown, false},
 		{"no JSON", putRequest, "", "+OK", history.Unknown, false},
-		{"silence", putRequest, "", "", history.Unknown, false},
-		{"the connection's end", putRequest, "", "hang up", history.Unknown, false},
-		{"nobody to read from", getRequest, "nobody", "", history.Fail, true},
+		{"no reply", putRequest, "", "", history.Unknown, false},
+		{"connection closed", putRequest, "", "hang up", history.Unknown, false},
+		{"read without a leader", getRequest, "nobody", "", history.Fail, true},
 		{"no consumer to pull from", history.Request{Kind: history.Dequeue, Key: "k", Data: `{"max":1}`}, "", "nobody", history.Fail, true},
 		{"swapped", casRequest, found, `{"seq":5}`, history.OK, false},
-		{"another write came first", casRequest, found, "once " + errorResponse(10071), history.OK, true},
-		{"a swap without answer", casRequest, found, "", history.Unknown, false},
-		{"an append that read nothing: nothing was written", appendRequest, "hang up", "", history.Fail, true},
+		{"compare-and-swap retried after a concurrent write", casRequest, found, "once " + errorResponse(10071), history.OK, true},
+		{"compare-and-swap without a reply", casRequest, found, "", history.Unknown, false},
+		{"append whose initial read fails", appendRequest, "hang up", "", history.Fail, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
