@@ -18,7 +18,7 @@ type Programs struct {
 // A Program is an executable or a library. It keeps the file open, so it remains usable after the processes that ran it
 // have exited.
 type Program struct {
-	*binary
+	*elfImage
 	file *os.File
 
 	goFunctions []goFunction
@@ -41,7 +41,7 @@ func (ps *Programs) Of(pid int) (out []*Program) {
 	p.readMaps()
 	for _, m := range p.maps {
 		if _, known := ps.byID[m.id]; !known && strings.HasPrefix(m.file, "/") {
-			ps.byID[m.id] = withGoFunctions(p.open(&m))
+			ps.byID[m.id] = withGoFunctions(p.openMappedFile(&m))
 		}
 		if program := ps.byID[m.id]; program != nil && !slices.Contains(out, program) {
 			out = append(out, program)
@@ -88,23 +88,23 @@ func (p *Program) nameOf(e tableEntry) string {
 // follow a ".", "/" or ":". The parentheses and the star of a Go method's receiver are optional, and type arguments are
 // ignored. Entries returns an error if probes at those entries would miss some calls.
 func (p *Program) Entries(suffix string) (out []Entry, err error) {
-	suffix = plainName(suffix)
+	suffix = simplifyGoName(suffix)
 	word := suffix[strings.LastIndexAny(suffix, ".:")+1:]
 	matches := func(name string) bool {
 		if !strings.Contains(name, word) {
 			return false
 		}
-		rest, ok := strings.CutSuffix(plainName(name), suffix)
+		rest, ok := strings.CutSuffix(simplifyGoName(name), suffix)
 		return ok && (rest == "" || strings.ContainsAny(rest[len(rest)-1:], "./:"))
 	}
-	found, err := goEntries(p.goFunctions, matches)
+	found, err := goProbePoints(p.goFunctions, matches)
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range p.functions.entries {
 		raw := p.functions.names[e.nameStart:e.nameEnd]
 		// Skip NAME.cold: the compiler moves the rare branches of a function there, so it is not an entry.
-		if strings.Contains(raw, word) && !strings.Contains(raw, ".cold") && matches(p.nameOf(e)) && !p.isGo(e.start) {
+		if strings.Contains(raw, word) && !strings.Contains(raw, ".cold") && matches(p.nameOf(e)) && !p.isGoFunctionStart(e.start) {
 			found = append(found, function{start: e.start, name: p.nameOf(e)})
 		}
 	}
@@ -122,13 +122,13 @@ func (p *Program) Entries(suffix string) (out []Entry, err error) {
 	return out, nil
 }
 
-func (p *Program) isGo(addr uint64) bool {
+func (p *Program) isGoFunctionStart(addr uint64) bool {
 	return slices.ContainsFunc(p.goFunctions, func(fn goFunction) bool { return fn.start == addr })
 }
 
 // simplifyGoName removes the type arguments and the receiver's punctuation from a Go function name. For example, it
 // turns pkg.(*T[int]).M into pkg.T.M.
-func plainName(name string) string {
+func simplifyGoName(name string) string {
 	if from, to := strings.Index(name, "["), strings.LastIndex(name, "]"); from >= 0 && to > from+1 {
 		name = name[:from] + name[to+1:]
 	}

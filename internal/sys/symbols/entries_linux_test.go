@@ -13,7 +13,7 @@ import (
 	"brownout/internal/sys/uprobe"
 )
 
-func TestExternalUprobesAtEntriesCountEachCallOnce(t *testing.T) {
+func TestExternalUprobesCountEachGoFunctionCallOnce(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Program("gcc"))
 	needs.Supported(t, uprobe.Probe())
 	for name, flags := range map[string][]string{
@@ -28,14 +28,14 @@ func TestExternalUprobesAtEntriesCountEachCallOnce(t *testing.T) {
 			if out, err := build.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
-			countCalls(t, file, name != "not optimized")
+			checkUprobeCallCounts(t, file, name != "not optimized")
 		})
 	}
 }
 
 // checkUprobeCallCounts runs a build of testdata/calls with a uprobe at the entry of each function, and checks the
 // number of calls that each uprobe counts.
-func countCalls(t *testing.T, file string, inlines bool) {
+func checkUprobeCallCounts(t *testing.T, file string, inlines bool) {
 	cmd := exec.CommandContext(t.Context(), file)
 	in, err1 := cmd.StdinPipe()
 	out, err2 := cmd.StdoutPipe()

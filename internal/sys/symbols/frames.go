@@ -36,13 +36,13 @@ const (
 
 func (m *byteView) readUint(size uint64) uint64 {
 	v := m.uint(0, size)
-	*m = m.from(size)
+	*m = m.sliceFrom(size)
 	return v
 }
 
 func (m *byteView) readUvarint() uint64 {
 	v, n := bin.Uvarint(*m)
-	*m = m.from(uint64(max(n, 1)))
+	*m = m.sliceFrom(uint64(max(n, 1)))
 	return v
 }
 
@@ -51,7 +51,7 @@ func parseFrames(section byteView, addr uint64) (all frameTable) {
 	commons := map[uint64]byteView{}
 	for at := uint64(0); ; {
 		size := section.uint(at, 4)
-		if size < 4 || size > uint64(len(section.from(at+4))) {
+		if size < 4 || size > uint64(len(section.sliceFrom(at+4))) {
 			break
 		}
 		entry := section[at+4:][:size]
@@ -61,7 +61,7 @@ func parseFrames(section byteView, addr uint64) (all frameTable) {
 			start := addr + at + 8 + uint64(int32(entry.readUint(4)))
 			end := start + entry.readUint(4)
 			extra := entry.readUvarint()
-			all = append(all, frameEntry{start, end, common, entry.from(extra)})
+			all = append(all, frameEntry{start, end, common, entry.sliceFrom(extra)})
 		}
 		at += 4 + size
 	}
@@ -72,19 +72,19 @@ func parseFrames(section byteView, addr uint64) (all frameTable) {
 // parseCIE returns the initial instructions of a common information entry, or nil if its encoding is unsupported.
 func parseCIE(entry byteView) byteView {
 	const relative32 = 0x1b
-	augmentation, rest, _ := bytes.Cut(entry.from(1), []byte{0})
+	augmentation, rest, _ := bytes.Cut(entry.sliceFrom(1), []byte{0})
 	// The standard header has a code alignment factor of 1 and a data alignment factor of -8.
 	entry, standardHeader := bytes.CutPrefix(rest, []byte{1, 0x78, registerReturn})
 	extra := entry.readUvarint()
 	if !standardHeader || !bytes.HasSuffix(augmentation, []byte("R")) || entry.uint(extra-1, 1) != relative32 {
 		return nil
 	}
-	return entry.from(extra)
+	return entry.sliceFrom(extra)
 }
 
-// rule returns the frame rule at an address. The rule's register is 0 in the outermost frame, and if the rule needs an
+// ruleAt returns the frame rule at an address. The rule's register is 0 in the outermost frame, and if the rule needs an
 // unsupported instruction.
-func (f frameTable) rule(addr uint64) (r frameRule, found bool) {
+func (f frameTable) ruleAt(addr uint64) (r frameRule, found bool) {
 	i := sort.Search(len(f), func(i int) bool { return f[i].start > addr }) - 1
 	if i < 0 || addr >= f[i].end {
 		return r, false

@@ -12,8 +12,8 @@ type goFunction struct {
 	probeAddr uint64 // address of an instruction that each call executes exactly once
 	// isWrapper is true if the compiler generated the function to adapt an ABI, a receiver or type arguments, or for a
 	// go or defer statement.
-	wrapper bool
-	inlined []string // names of the functions inlined into this one; callers come before their callees
+	isWrapper    bool
+	inlinedNames []string // names of the functions inlined into this one; callers come before their callees
 }
 
 // readGoFunctions returns a program's Go functions in order of address, or nil if it has no Go code.
@@ -29,13 +29,13 @@ func readGoFunctions(f *elf.File) ([]goFunction, error) {
 	// The offset of the gofunc field in the runtime's moduledata differs between Go versions, so try each candidate.
 	// Only the right one leads to valid names.
 	for word := uint64(38); word < 48; word++ {
-		addr := t.module.uint(8*word, 8)
+		addr := t.moduleData.uint(8*word, 8)
 		i := slices.IndexFunc(f.Sections, func(s *elf.Section) bool { return s.Addr != 0 && addr-s.Addr < s.Size })
-		if i >= 0 && t.readInlined(all, loadSection(f, f.Sections[i]).from(addr-f.Sections[i].Addr)) {
+		if i >= 0 && t.readInlined(all, loadSection(f, f.Sections[i]).sliceFrom(addr-f.Sections[i].Addr)) {
 			return all, nil
 		}
 	}
-	return nil, errGoTable
+	return nil, errUnverifiedGoTable
 }
 
 func (t *goTable) funcID(i uint64) uint64 { return t.funcInfo(i).uint(t.funcBytes-4, 1) }
@@ -52,15 +52,15 @@ func (t *goTable) functions() []goFunction {
 	wrapper := t.wrapperID()
 	all := make([]goFunction, t.numFuncs)
 	for i := range t.numFuncs {
-		all[i] = goFunction{function: t.function(i), probeAddr: t.afterStackCheck(i), wrapper: t.funcID(i) == wrapper}
+		all[i] = goFunction{function: t.function(i), probeAddr: t.addrAfterStackCheck(i), isWrapper: t.funcID(i) == wrapper}
 	}
 	return all
 }
 
-// afterStackCheck returns the first address at which the ith function has a stack frame, or else its entry. A function
+// addrAfterStackCheck returns the first address at which the ith function has a stack frame, or else its entry. A function
 // restarts from its entry after its stack has grown or its goroutine was preempted, but never after it has moved the
 // stack pointer.
-func (t *goTable) afterStackCheck(i uint64) uint64 {
+func (t *goTable) addrAfterStackCheck(i uint64) uint64 {
 	// pcspOffset is the offset of _func.pcsp. maxCheckBytes bounds the search, because an assembly function may first
 	// move the stack pointer anywhere in its body.
 	const pcspOffset, maxCheckBytes = 12, 96
@@ -91,8 +91,8 @@ func (t *goTable) readInlined(all []goFunction, funcdata byteView) bool {
 		for _, index := range t.pcValues(d.uint(t.funcBytes+4*treeIndex, 4)) {
 			count = max(count, index+1)
 		}
-		calls := funcdata.from(d.uint(t.funcBytes+4*(lists+tree), 4))
-		fn.inlined = nil
+		calls := funcdata.sliceFrom(d.uint(t.funcBytes+4*(lists+tree), 4))
+		fn.inlinedNames = nil
 		for range count {
 			name := calls.uint(t.callNameOffset, 4)
 			parentPC := calls.uint(t.callNameOffset+4, 4)
@@ -102,28 +102,28 @@ func (t *goTable) readInlined(all []goFunction, funcdata byteView) bool {
 			}
 			// Skip an inlined wrapper function: its callee is either listed too, or is called without inlining.
 			if calls.uint(t.callIDOffset, 1) != wrapper {
-				fn.inlined = append(fn.inlined, t.name(name))
+				fn.inlinedNames = append(fn.inlinedNames, t.name(name))
 			}
-			calls = calls.from(t.callBytes)
+			calls = calls.sliceFrom(t.callBytes)
 		}
 	}
 	return true
 }
 
-// goEntries returns probe addresses such that each call of a matching function executes exactly one of them, once. It
+// goProbePoints returns probe addresses such that each call of a matching function executes exactly one of them, once. It
 // returns an error if a matching function is inlined where its calls cannot be counted.
-func goEntries(all []goFunction, matches func(string) bool) (out []function, err error) {
+func goProbePoints(all []goFunction, matches func(string) bool) (out []function, err error) {
 	var wrappers []function
 	for _, fn := range all {
-		at := slices.IndexFunc(fn.inlined, matches)
+		at := slices.IndexFunc(fn.inlinedNames, matches)
 		switch {
-		case at == 0 && fn.wrapper: // the wrapper's only call is inlined, so count the wrapper's calls instead
-			out = append(out, function{start: fn.probeAddr, name: fn.inlined[0]})
+		case at == 0 && fn.isWrapper: // the wrapper's only call is inlined, so count the wrapper's calls instead
+			out = append(out, function{start: fn.probeAddr, name: fn.inlinedNames[0]})
 		case at >= 0:
 			return nil, fmt.Errorf("%s is inlined into %s, where its calls cannot be counted; name that caller, "+
-				"mark the function //go:noinline, or build with -gcflags=all=-l", fn.inlined[at], fn.name)
+				"mark the function //go:noinline, or build with -gcflags=all=-l", fn.inlinedNames[at], fn.name)
 		case !matches(fn.name):
-		case fn.wrapper: // a call through the wrapper is counted in the callee
+		case fn.isWrapper: // a call through the wrapper is counted in the callee
 			wrappers = append(wrappers, function{start: fn.probeAddr, name: fn.name})
 		default:
 			out = append(out, function{start: fn.probeAddr, name: fn.name})

@@ -17,8 +17,8 @@ type goTable struct {
 	names, pcTables     byteView
 	index, funcInfos    byteView
 
-	textAddr uint64   // the address that entries are relative to
-	module   byteView // the runtime's moduledata
+	textAddr   uint64   // the address that entries are relative to
+	moduleData byteView // the runtime's moduledata
 }
 
 // A goLayout holds the sizes and offsets that differ between the Go versions of the pclntab format.
@@ -43,11 +43,11 @@ var goLayouts = map[uint64]goLayout{
 // be damaged.
 type byteView []byte
 
-func (m byteView) from(at uint64) byteView { return m[min(at, uint64(len(m))):] }
+func (m byteView) sliceFrom(at uint64) byteView { return m[min(at, uint64(len(m))):] }
 
 func (m byteView) uint(at, size uint64) uint64 {
 	var word [8]byte
-	copy(word[:size], m.from(at))
+	copy(word[:size], m.sliceFrom(at))
 	return bin.LittleEndian.Uint64(word[:])
 }
 
@@ -61,8 +61,8 @@ func loadSection(f *elf.File, s *elf.Section) byteView {
 		}
 		list, _ := r.Data()
 		for rela := range slices.Chunk(byteView(list), 24) { // an Elf64_Rela: address, type, symbol, addend
-			if to := byteView(data).from(rela.uint(0, 8) - s.Addr); rela.uint(12, 4) == 0 && len(to) >= 8 {
-				copy(to, rela.from(16))
+			if to := byteView(data).sliceFrom(rela.uint(0, 8) - s.Addr); rela.uint(12, 4) == 0 && len(to) >= 8 {
+				copy(to, rela.sliceFrom(16))
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func loadSections(f *elf.File, names ...string) iter.Seq2[uint64, byteView] {
 	}
 }
 
-var errGoTable = errors.New("the addresses in its table of Go functions cannot be verified")
+var errUnverifiedGoTable = errors.New("the addresses in its table of Go functions cannot be verified")
 
 // readGoTable returns a program's table with verified addresses, or nil if the program has no Go code.
 func readGoTable(f *elf.File) (*goTable, error) {
@@ -95,7 +95,7 @@ func readGoTable(f *elf.File) (*goTable, error) {
 			}
 		}
 	}
-	return nil, errGoTable
+	return nil, errUnverifiedGoTable
 }
 
 // parseGoTable returns nil unless data begins with the table of a 64-bit program.
@@ -106,12 +106,12 @@ func parseGoTable(data byteView) *goTable {
 	}
 	t := &goTable{
 		goLayout: layout, numFuncs: data.uint(8, 8), pcQuantum: data.uint(6, 1),
-		names: data, pcTables: data, index: data.from(16), funcInfos: data,
+		names: data, pcTables: data, index: data.sliceFrom(16), funcInfos: data,
 	}
 	if t.namesField != 0 {
-		t.names = data.from(data.uint(t.namesField, 8))
-		t.pcTables = data.from(data.uint(t.namesField+24, 8))
-		t.index = data.from(data.uint(t.namesField+32, 8))
+		t.names = data.sliceFrom(data.uint(t.namesField, 8))
+		t.pcTables = data.sliceFrom(data.uint(t.namesField+24, 8))
+		t.index = data.sliceFrom(data.uint(t.namesField+32, 8))
 		t.funcInfos = t.index
 	}
 	if t.numFuncs == 0 || t.numFuncs >= uint64(len(t.index))/(2*t.entryBytes) {
@@ -129,10 +129,10 @@ func (t *goTable) locateText(f *elf.File, table uint64) bool {
 	}
 	const minPC, maxPC, text = 20 * 8, 21 * 8, 22 * 8
 	for _, data := range loadSections(f, ".go.module", ".noptrdata") {
-		for m := data; len(m) > 0; m = m.from(8) {
+		for m := data; len(m) > 0; m = m.sliceFrom(8) {
 			t.textAddr = m.uint(text, 8)
 			if m.uint(0, 8) == table && m.uint(minPC, 8) == t.entry(0) && m.uint(maxPC, 8) == t.entry(t.numFuncs) {
-				t.module = m
+				t.moduleData = m
 				return true
 			}
 		}
@@ -147,11 +147,11 @@ func (t *goTable) entry(i uint64) uint64 {
 
 // funcInfo returns the runtime._func of the ith function, without its entry field.
 func (t *goTable) funcInfo(i uint64) byteView {
-	return t.funcInfos.from(t.index.uint((2*i+1)*t.entryBytes, t.entryBytes) + t.entryBytes)
+	return t.funcInfos.sliceFrom(t.index.uint((2*i+1)*t.entryBytes, t.entryBytes) + t.entryBytes)
 }
 
 func (t *goTable) name(at uint64) string {
-	name, _, _ := bytes.Cut(t.names.from(at), []byte{0})
+	name, _, _ := bytes.Cut(t.names.sliceFrom(at), []byte{0})
 	return normalizeName(string(name))
 }
 
@@ -163,7 +163,7 @@ func (t *goTable) function(i uint64) function {
 // and the new value.
 func (t *goTable) pcValues(at uint64) iter.Seq2[uint64, int64] {
 	return func(yield func(uint64, int64) bool) {
-		r := bytes.NewReader(t.pcTables.from(at))
+		r := bytes.NewReader(t.pcTables.sliceFrom(at))
 		for pc, value := uint64(0), int64(-1); at != 0; {
 			change, err1 := bin.ReadVarint(r)
 			length, err2 := bin.ReadUvarint(r)

@@ -16,13 +16,13 @@ const Unknown = "[unknown]"
 // goroutine may use it.
 type Finder struct {
 	kernel    symbolTable
-	binaries  map[string]*binary // ELF files by device and inode; the value is nil if the file cannot be read
-	demangled map[string]string  // cache of demangled names, by symbol name
+	binaries  map[string]*elfImage // ELF files by device and inode; the value is nil if the file cannot be read
+	demangled map[string]string    // cache of demangled names, by symbol name
 }
 
 // NewFinder reads the kernel's symbols.
 func NewFinder() *Finder {
-	f := &Finder{binaries: map[string]*binary{}, demangled: map[string]string{}}
+	f := &Finder{binaries: map[string]*elfImage{}, demangled: map[string]string{}}
 	if k, err := os.Open("/proc/kallsyms"); err == nil {
 		f.kernel = readKallsyms(k)
 		k.Close()
@@ -35,7 +35,7 @@ func (f *Finder) Preload(pid int) {
 	p := f.Process(pid)
 	for i := range p.maps {
 		if m := &p.maps[i]; strings.HasPrefix(m.file, "/") && !strings.HasPrefix(m.file, "//anon") {
-			p.binary(m)
+			p.loadImage(m)
 		}
 	}
 }
@@ -87,10 +87,10 @@ func (p *Process) Replaced() bool {
 
 // Function returns the function at an address, or the file's name in brackets if the file has no symbols.
 func (p *Process) Function(addr uint64) string {
-	m := p.mapping(addr)
+	m := p.mappingAt(addr)
 	if m == nil && time.Since(p.mapsReadAt) > rereadInterval {
 		p.readMaps()
-		m = p.mapping(addr)
+		m = p.mappingAt(addr)
 	}
 	switch {
 	case m == nil:
@@ -100,7 +100,7 @@ func (p *Process) Function(addr uint64) string {
 	case strings.HasPrefix(m.file, "["): // a special mapping, such as [vdso]
 		return m.file
 	}
-	if b := p.binary(m); b != nil {
+	if b := p.loadImage(m); b != nil {
 		if a, ok := b.linkAddress(addr - m.start + m.offset); ok {
 			if name := b.functions.find(a); name != "" {
 				if p.finder.demangled[name] == "" {
@@ -113,7 +113,7 @@ func (p *Process) Function(addr uint64) string {
 	return "[" + normalizeName(path.Base(m.file)) + "]"
 }
 
-func (p *Process) mapping(addr uint64) *mapping {
+func (p *Process) mappingAt(addr uint64) *mapping {
 	for i := range p.maps {
 		if m := &p.maps[i]; addr >= m.start && addr < m.end {
 			return m
@@ -122,15 +122,15 @@ func (p *Process) mapping(addr uint64) *mapping {
 	return nil
 }
 
-// binary returns the symbols of the file behind a mapping, or nil if the file cannot be read.
-func (p *Process) binary(m *mapping) *binary {
+// loadImage returns the symbols of the file behind a mapping, or nil if the file cannot be read.
+func (p *Process) loadImage(m *mapping) *elfImage {
 	b, known := p.finder.binaries[m.id]
 	if known {
 		return b
 	}
-	if program := p.open(m); program != nil {
+	if program := p.openMappedFile(m); program != nil {
 		program.file.Close()
-		b = program.binary
+		b = program.elfImage
 	}
 	p.finder.binaries[m.id] = b
 	return b
@@ -145,15 +145,15 @@ func (p *Process) filePaths(m *mapping) []string {
 	}
 }
 
-// open reads the file behind a mapping, or returns nil.
-func (p *Process) open(m *mapping) *Program {
+// openMappedFile reads the file behind a mapping, or returns nil.
+func (p *Process) openMappedFile(m *mapping) *Program {
 	for _, name := range p.filePaths(m) {
 		file, err := os.Open(name)
 		if err != nil {
 			continue
 		}
 		if b, err := readBinary(file); err == nil {
-			return &Program{binary: b, file: file}
+			return &Program{elfImage: b, file: file}
 		}
 		file.Close()
 	}

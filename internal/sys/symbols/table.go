@@ -36,7 +36,7 @@ type tableEntry struct {
 	nameStart, nameEnd uint32
 }
 
-func newTable(functions []function) symbolTable {
+func newSymbolTable(functions []function) symbolTable {
 	slices.SortStableFunc(functions, func(a, b function) int { return cmp.Compare(a.start, b.start) })
 	size := 0
 	for _, f := range functions {
@@ -66,7 +66,7 @@ func (t symbolTable) find(addr uint64) string {
 }
 
 // An elfImage holds the functions of an ELF executable or library, by their link-time addresses.
-type binary struct {
+type elfImage struct {
 	functions    symbolTable
 	execSegments []elf.ProgHeader // executable segments
 	frames       *frameTable      // the parsed .eh_frame section; nil until a stack is unwound
@@ -74,7 +74,7 @@ type binary struct {
 
 // linkAddress converts a file offset to a link-time address, and reports whether the offset is in an executable
 // segment.
-func (b *binary) linkAddress(offset uint64) (uint64, bool) {
+func (b *elfImage) linkAddress(offset uint64) (uint64, bool) {
 	for _, p := range b.execSegments {
 		if offset >= p.Off && offset < p.Off+p.Filesz {
 			return offset - p.Off + p.Vaddr, true
@@ -84,23 +84,23 @@ func (b *binary) linkAddress(offset uint64) (uint64, bool) {
 }
 
 // readBinary reads an ELF file. Missing or damaged symbol tables are not an error.
-func readBinary(r io.ReaderAt) (*binary, error) {
+func readBinary(r io.ReaderAt) (*elfImage, error) {
 	f, err := elf.NewFile(r)
 	if err != nil {
 		return nil, fmt.Errorf("read ELF file: %w", err)
 	}
-	b := &binary{}
+	b := &elfImage{}
 	var functions []function
 	for _, p := range f.Progs {
 		if p.Type == elf.PT_LOAD && p.Flags&elf.PF_X != 0 {
 			b.execSegments = append(b.execSegments, p.ProgHeader)
 		}
 	}
-	stripped := false // true if the symbol table is missing or damaged
+	symtabMissing := false // true if the symbol table is missing or damaged
 	for i, read := range []func() ([]elf.Symbol, error){f.Symbols, f.DynamicSymbols} {
 		syms, err := read()
 		if i == 0 {
-			stripped = err != nil
+			symtabMissing = err != nil
 		}
 		for _, s := range syms {
 			if t := elf.ST_TYPE(s.Info); (t == elf.STT_FUNC || t == elf.STT_GNU_IFUNC) && s.Section != elf.SHN_UNDEF &&
@@ -116,14 +116,14 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 			break
 		}
 	}
-	if stripped {
+	if symtabMissing {
 		if t, _ := readGoTable(f); t != nil { // skip a table that cannot be verified, to avoid wrong names
 			for i := range t.numFuncs {
 				functions = append(functions, t.function(i))
 			}
 		}
 	}
-	b.functions = newTable(functions)
+	b.functions = newSymbolTable(functions)
 	return b, nil
 }
 
@@ -140,7 +140,7 @@ func readPerfMap(r io.Reader) symbolTable {
 			t = append(t, function{a, a + n, normalizeJavaName(name)})
 		}
 	}
-	return newTable(t)
+	return newSymbolTable(t)
 }
 
 // readKallsyms reads /proc/kallsyms. The table is empty if the kernel hides the addresses.
@@ -157,7 +157,7 @@ func readKallsyms(r io.Reader) symbolTable {
 			t = append(t, function{a, 0, name})
 		}
 	}
-	return newTable(t)
+	return newSymbolTable(t)
 }
 
 // normalizeName replaces semicolons, so that names can be joined with them. It also removes the ".abi0" suffix, so that

@@ -12,9 +12,9 @@ import (
 //go:noinline
 func somewhere() int { return 1 }
 
-// TestFinderResolvesFunctionOfThisProgram looks up a function through /proc/PID/maps, as for any process, and then in
+// TestAddressInThisProgramResolvesToFunctionName looks up a function through /proc/PID/maps, as for any process, and then in
 // Go's own function table, which stripped programs have too.
-func TestFinderResolvesFunctionOfThisProgram(t *testing.T) {
+func TestAddressInThisProgramResolvesToFunctionName(t *testing.T) {
 	const want = "brownout/internal/sys/symbols.somewhere"
 	addr := uint64(reflect.ValueOf(somewhere).Pointer())
 	if got := NewFinder().Process(os.Getpid()).Function(addr + 1); got != want {
@@ -37,7 +37,7 @@ func TestFinderResolvesFunctionOfThisProgram(t *testing.T) {
 func TestPreloadReadsTheProgramsSymbols(t *testing.T) {
 	f := NewFinder()
 	f.Preload(os.Getpid())
-	m := f.Process(os.Getpid()).mapping(uint64(reflect.ValueOf(somewhere).Pointer()))
+	m := f.Process(os.Getpid()).mappingAt(uint64(reflect.ValueOf(somewhere).Pointer()))
 	if m == nil || f.binaries[m.id] == nil {
 		t.Errorf("the symbols of this program (%+v) were not read", m)
 	}

@@ -28,7 +28,7 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 	for pc != 0 && len(names) < depth {
 		pc-- // step back into the call instruction, which may be the last one of its function
 		names = append(names, p.Function(pc))
-		rule, found := p.rule(pc)
+		rule, found := p.frameRuleAt(pc)
 		var caller uint64
 		switch rule.register {
 		case registerSP:
@@ -58,27 +58,27 @@ func (p *Process) guessFramePointer(sp uint64, word func(uint64) uint64) uint64 
 	const maxFrame, maxStack = 2 << 10, 1 << 20
 	for at := sp; at < sp+maxFrame; at += 16 {
 		next := word(at)
-		if next > at && next < at+maxStack && p.mapping(word(at+8)) != nil && p.mapping(word(next+8)) != nil {
+		if next > at && next < at+maxStack && p.mappingAt(word(at+8)) != nil && p.mappingAt(word(next+8)) != nil {
 			return at
 		}
 	}
 	return 0
 }
 
-// rule returns the frame rule at an address. Code without a rule, such as JIT-compiled code, is assumed to keep frame
+// frameRuleAt returns the frame rule at an address. Code without a rule, such as JIT-compiled code, is assumed to keep frame
 // pointers.
-func (p *Process) rule(addr uint64) (_ frameRule, found bool) {
-	m := p.mapping(addr)
+func (p *Process) frameRuleAt(addr uint64) (_ frameRule, found bool) {
+	m := p.mappingAt(addr)
 	if m == nil {
 		return frameRule{}, false
 	}
-	if strings.HasPrefix(m.file, "/") && p.binary(m) != nil {
-		b := p.binary(m)
+	if strings.HasPrefix(m.file, "/") && p.loadImage(m) != nil {
+		b := p.loadImage(m)
 		if b.frames == nil {
 			b.frames = new(p.readFrames(m))
 		}
 		linkAddr, _ := b.linkAddress(addr - m.start + m.offset)
-		if rule, found := b.frames.rule(linkAddr); found {
+		if rule, found := b.frames.ruleAt(linkAddr); found {
 			return rule, true
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestExternalUnwind(t *testing.T) {
+func TestExternalUnwindListsCallersOfSleepingCProgram(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("gcc"))
 	if runtime.GOARCH != "amd64" {
 		t.Skip("needs amd64")
@@ -47,7 +47,7 @@ func TestExternalUnwind(t *testing.T) {
 			}
 			sp, _ := strconv.ParseUint(call[7], 0, 64)
 			pc, _ := strconv.ParseUint(call[8], 0, 64)
-			f := &Finder{binaries: map[string]*binary{}, demangled: map[string]string{}}
+			f := &Finder{binaries: map[string]*elfImage{}, demangled: map[string]string{}}
 			got := strings.Join(f.Process(cmd.Process.Pid).Unwind(sp, pc, 20), " ")
 			if !strings.Contains(got, " inner outer main ") || !strings.HasSuffix(got, " _start") {
 				t.Errorf("stack = %s", got)
@@ -65,7 +65,7 @@ func FuzzFrames(f *testing.F) {
 		for _, e := range all {
 			covered = covered || (e.start <= addr && addr < e.end)
 		}
-		if _, found := all.rule(addr); found && !covered {
+		if _, found := all.ruleAt(addr); found && !covered {
 			t.Errorf("a rule for %#x, which is in no function", addr)
 		}
 	})
