@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	// relaxedSlack is sysmon's timer slack during [Relax]. A goroutine in a system call may keep other goroutines from
+	// relaxedTimerSlack is sysmon's timer slack during [Relax]. A goroutine in a system call may keep other goroutines from
 	// running for that much longer.
-	relaxedSlack = 5 * time.Millisecond
+	relaxedTimerSlack = 5 * time.Millisecond
 	// Dozing is sysmon's timer slack while every caller of [Relax] has also called [Doze]. It lets sysmon sleep much
-	// longer than relaxedSlack does.
+	// longer than relaxedTimerSlack does.
 	Dozing = 100 * time.Millisecond
 	// extraProcs is added to GOMAXPROCS to make up for the Ps that system calls hold for longer. With two extra Ps on
 	// two CPUs, a garbage collection took three times as long.
@@ -39,10 +39,10 @@ const (
 var (
 	mu sync.Mutex
 	// Numbers of calls of Relax and of Doze that are still in effect.
-	numRelaxers  int
-	numDozers    int
-	sysmonTID    int    // sysmon's thread ID while it is relaxed, otherwise 0
-	stopRelaxing func() // stops resetInheritedSlack and restores sysmon's timer slack
+	numRelaxCalls int
+	numDozeCalls  int
+	sysmonTID     int    // sysmon's thread ID while it is relaxed, otherwise 0
+	stopRelaxing  func() // stops resetInheritedSlack and restores sysmon's timer slack
 )
 
 // Relax lets the runtime's sysmon thread sleep longer until restore is called. After each long system call, sysmon
@@ -51,8 +51,8 @@ var (
 //
 // Relax is best effort: if the kernel refuses, nothing changes.
 func Relax() (restore func()) {
-	addRelaxers(+1)
-	return sync.OnceFunc(func() { addRelaxers(-1) })
+	addRelaxCalls(+1)
+	return sync.OnceFunc(func() { addRelaxCalls(-1) })
 }
 
 // Doze raises sysmon's timer slack further, to [Dozing], until wake is called. It takes effect only while every caller
@@ -62,7 +62,7 @@ func Doze() (wake func()) {
 	doze := func(delta int) {
 		mu.Lock()
 		defer mu.Unlock()
-		numDozers += delta
+		numDozeCalls += delta
 		updateSlack()
 	}
 	doze(+1)
@@ -73,23 +73,23 @@ func Doze() (wake func()) {
 func updateSlack() {
 	switch {
 	case sysmonTID == 0:
-	case numDozers >= numRelaxers:
+	case numDozeCalls >= numRelaxCalls:
 		setSlack(sysmonTID, Dozing)
 	default:
-		setSlack(sysmonTID, relaxedSlack)
+		setSlack(sysmonTID, relaxedTimerSlack)
 		// interrupts a long sleep that is in progress; the runtime ignores the signal
 		_ = unix.Tgkill(os.Getpid(), sysmonTID, unix.SIGURG)
 	}
 }
 
-// addRelaxers adds delta to the number of active [Relax] calls. The first call relaxes sysmon, and the end of the last
+// addRelaxCalls adds delta to the number of active [Relax] calls. The first call relaxes sysmon, and the end of the last
 // one restores it.
-func addRelaxers(delta int) {
+func addRelaxCalls(delta int) {
 	mu.Lock()
 	defer mu.Unlock()
 	defer updateSlack()
-	before := numRelaxers
-	numRelaxers += delta
+	before := numRelaxCalls
+	numRelaxCalls += delta
 	switch {
 	case before == 0:
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + extraProcs)
@@ -108,7 +108,7 @@ func addRelaxers(delta int) {
 			sysmonTID = 0
 			setSlack(tid, 0) // 0 restores the thread's default slack
 		}
-	case numRelaxers == 0:
+	case numRelaxCalls == 0:
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - extraProcs)
 		if stopRelaxing != nil {
 			stopRelaxing()
@@ -145,7 +145,7 @@ func resetInheritedSlack(ctx context.Context, monitorTID int) {
 			more = false // make one final pass
 		}
 		for _, tid := range listThreads() {
-			if !known[tid] && readSlack(tid) >= relaxedSlack {
+			if !known[tid] && readSlack(tid) >= relaxedTimerSlack {
 				setSlack(tid, proc.TimerSlack)
 			}
 			known[tid] = true

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestNextThreadID(t *testing.T) {
+func TestNextThreadIDWrapsAroundAfterHighestID(t *testing.T) {
 	for _, tt := range []struct {
 		pid  int
 		tids []int
@@ -29,7 +29,7 @@ func TestNextThreadID(t *testing.T) {
 	}
 }
 
-func TestRelax(t *testing.T) {
+func TestSysmonTimerSlackIsRaisedUntilLastCallerRestoresIt(t *testing.T) {
 	needs.Host(t, needs.Root)
 	tid, ok := findSysmon()
 	if !ok {
@@ -44,11 +44,11 @@ func TestRelax(t *testing.T) {
 		procs int
 		slack time.Duration
 	}{
-		{"two need it", func() {}, procs + extraProcs, relaxedSlack},
-		{"one of them dozes", func() { wake = Doze() }, procs + extraProcs, relaxedSlack},
+		{"two need it", func() {}, procs + extraProcs, relaxedTimerSlack},
+		{"one of them dozes", func() { wake = Doze() }, procs + extraProcs, relaxedTimerSlack},
 		{"only that one is left", first, procs + extraProcs, Dozing},
-		{"it wakes", func() { wake() }, procs + extraProcs, relaxedSlack},
-		{"the same says so again", first, procs + extraProcs, relaxedSlack},
+		{"it wakes", func() { wake() }, procs + extraProcs, relaxedTimerSlack},
+		{"the same says so again", first, procs + extraProcs, relaxedTimerSlack},
 		{"nobody does", second, procs, before},
 	} {
 		step.do()
@@ -64,7 +64,7 @@ func TestRelax(t *testing.T) {
 func TestInheritedTimerSlackIsResetToDefault(t *testing.T) {
 	needs.Host(t, needs.Root)
 	runtime.LockOSThread() // never unlocked: the thread ends with the test
-	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(relaxedSlack), 0, 0, 0); err != nil {
+	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(relaxedTimerSlack), 0, 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	restore := Relax()
