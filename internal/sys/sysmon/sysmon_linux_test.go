@@ -44,12 +44,12 @@ func TestSysmonTimerSlackIsRaisedUntilLastCallerRestoresIt(t *testing.T) {
 		procs int
 		slack time.Duration
 	}{
-		{"two need it", func() {}, procs + extraProcs, relaxedTimerSlack},
-		{"one of them dozes", func() { wake = Doze() }, procs + extraProcs, relaxedTimerSlack},
-		{"only that one is left", first, procs + extraProcs, Dozing},
-		{"it wakes", func() { wake() }, procs + extraProcs, relaxedTimerSlack},
-		{"the same says so again", first, procs + extraProcs, relaxedTimerSlack},
-		{"nobody does", second, procs, before},
+		{"two Relax calls are active", func() {}, procs + extraProcs, relaxedTimerSlack},
+		{"one of the two callers calls Doze", func() { wake = Doze() }, procs + extraProcs, relaxedTimerSlack},
+		{"only the caller of Doze remains", first, procs + extraProcs, Dozing},
+		{"the Doze call ends", func() { wake() }, procs + extraProcs, relaxedTimerSlack},
+		{"the first restore function is called again", first, procs + extraProcs, relaxedTimerSlack},
+		{"no Relax call is active", second, procs, before},
 	} {
 		step.do()
 		if got := readSlack(tid); got != step.slack || runtime.GOMAXPROCS(0) != step.procs {
