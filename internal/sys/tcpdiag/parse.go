@@ -45,18 +45,18 @@ type Conn struct {
 // Layout of struct inet_diag_msg and its attributes (linux/inet_diag.h), and of struct tcp_info (linux/tcp.h), which
 // newer kernels extend only at the end. All numbers except addresses and ports are in host byte order.
 const (
-	msgSize  = 72
-	attrInfo = 2  // INET_DIAG_INFO
-	attrMark = 15 // INET_DIAG_MARK
-	familyV4 = 2
-	familyV6 = 10
-	infoSize = 160 // size of struct tcp_info through data_segs_out (Linux 4.6)
+	diagMsgSize    = 72
+	attrInfo       = 2  // INET_DIAG_INFO
+	attrMark       = 15 // INET_DIAG_MARK
+	familyV4       = 2
+	familyV6       = 10
+	minTCPInfoSize = 160 // size of struct tcp_info through data_segs_out (Linux 4.6)
 )
 
 // parseConn parses one sock_diag reply. ok is false for a socket without TCP information, which means that it is no
 // longer connected.
 func parseConn(b []byte) (c Conn, ok bool, err error) {
-	if len(b) < msgSize {
+	if len(b) < diagMsgSize {
 		return c, false, fmt.Errorf("parse socket: %d bytes", len(b))
 	}
 	n := binary.NativeEndian
@@ -83,7 +83,7 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 	c.RecvQueue = n.Uint32(b[56:])
 	c.SendQueue = n.Uint32(b[60:])
 	c.Inode = n.Uint32(b[68:])
-	for attrs := b[msgSize:]; len(attrs) >= 4; {
+	for attrs := b[diagMsgSize:]; len(attrs) >= 4; {
 		size, kind := int(n.Uint16(attrs)), n.Uint16(attrs[2:])
 		if size < 4 || size > len(attrs) {
 			return c, false, fmt.Errorf("parse socket: attribute of %d bytes", size)
@@ -91,7 +91,7 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 		if kind == attrMark && size >= 8 {
 			c.Mark = n.Uint32(attrs[4:])
 		}
-		if body := attrs[4:size]; kind == attrInfo && len(body) >= infoSize {
+		if body := attrs[4:size]; kind == attrInfo && len(body) >= minTCPInfoSize {
 			µs := func(at int) time.Duration { return time.Duration(n.Uint32(body[at:])) * time.Microsecond }
 			c.Unacked = n.Uint32(body[24:])
 			c.Lost = n.Uint32(body[32:])

@@ -62,7 +62,7 @@ func (s *Socket) Close() error {
 func (s *Socket) Conns() ([]Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.list(1 << stateEstablished)
+	return s.listConns(1 << stateEstablished)
 }
 
 // Listening returns the addresses of listening sockets.
@@ -70,7 +70,7 @@ func (s *Socket) Listening() (addrs []netip.AddrPort, err error) {
 	const listen = 10 // TCP_LISTEN
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	conns, err := s.list(1 << listen)
+	conns, err := s.listConns(1 << listen)
 	for _, c := range conns {
 		addrs = append(addrs, c.Local)
 	}
@@ -90,11 +90,11 @@ func (s *Socket) Closing() (conns []Conn, err error) {
 func (s *Socket) Active() ([]Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.list(1<<1 | 1<<2)
+	return s.listConns(1<<1 | 1<<2)
 }
 
-// list returns the connections whose state is in the bit mask states.
-func (s *Socket) list(states uint32) (conns []Conn, err error) {
+// listConns returns the connections whose state is in the bit mask states.
+func (s *Socket) listConns(states uint32) (conns []Conn, err error) {
 	err = s.dump(states, func(c Conn, hasInfo bool) {
 		if hasInfo {
 			conns = append(conns, c)

@@ -96,7 +96,7 @@ func TestConnsReportsBothEndsOfLocalConnection(t *testing.T) {
 	}
 }
 
-func TestWatchReturnsSameConnsAsFullListing(t *testing.T) {
+func TestIncrementalPollingReturnsSameConnectionsAsFullListing(t *testing.T) {
 	ns, server := newConnections(t, batchSize) // each connection has two ends, so this exceeds one batch
 	s, err := Open(ns)
 	if err != nil {
@@ -168,10 +168,10 @@ func TestWatchReturnsSameConnsAsFullListing(t *testing.T) {
 }
 
 func FuzzParseConn(f *testing.F) {
-	f.Add(make([]byte, msgSize))
-	good := make([]byte, msgSize+4+infoSize)
+	f.Add(make([]byte, diagMsgSize))
+	good := make([]byte, diagMsgSize+4+minTCPInfoSize)
 	good[0] = familyV4
-	good[msgSize], good[msgSize+2] = 4+infoSize, attrInfo
+	good[diagMsgSize], good[diagMsgSize+2] = 4+minTCPInfoSize, attrInfo
 	f.Add(good)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if c, ok, err := parseConn(b); ok && (err != nil || !c.Local.IsValid() || c.RTT < 0) {

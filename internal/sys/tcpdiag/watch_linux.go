@@ -103,8 +103,8 @@ func (w *Watch) Conns() ([]Conn, error) {
 		return nil, err
 	}
 	w.pollsSinceListing++
-	if w.pollsSinceListing > maxPollsPerListing || !bytes.Equal(counts, w.lastCounts) || !w.refresh() {
-		if w.knownConns, err = w.socket.list(1<<stateEstablished | 1<<stateSynSent); err != nil {
+	if w.pollsSinceListing > maxPollsPerListing || !bytes.Equal(counts, w.lastCounts) || !w.refreshKnownConns() {
+		if w.knownConns, err = w.socket.listConns(1<<stateEstablished | 1<<stateSynSent); err != nil {
 			return nil, err
 		}
 		w.pollsSinceListing = 0
@@ -149,8 +149,8 @@ func (w *Watch) readSocketCounts() ([]byte, error) {
 	return all, nil
 }
 
-// refresh looks up each known connection again, and reports whether all of them still exist.
-func (w *Watch) refresh() bool {
+// refreshKnownConns looks up each known connection again, and reports whether all of them still exist.
+func (w *Watch) refreshKnownConns() bool {
 	for chunk := range slices.Chunk(w.knownConns, batchSize) {
 		if !w.refreshBatch(chunk) {
 			return false
