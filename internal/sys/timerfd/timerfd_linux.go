@@ -13,10 +13,10 @@ import (
 
 // A Timer sleeps precisely by means of a timerfd. Only one goroutine may use it at a time.
 type Timer struct {
-	f   *os.File
-	raw syscall.RawConn
+	f       *os.File
+	rawConn syscall.RawConn
 	// the armUnlessExpired method, stored so that each sleep does not create a new method value
-	poll func(fd uintptr) bool
+	pollFunc func(fd uintptr) bool
 
 	deadline time.Time
 	errno    syscall.Errno
@@ -29,8 +29,8 @@ func New() (*Timer, error) {
 		return nil, fmt.Errorf("create timerfd: %w", err)
 	}
 	t := &Timer{f: os.NewFile(uintptr(fd), "timerfd")}
-	t.poll = t.expired
-	if t.raw, err = t.f.SyscallConn(); err != nil {
+	t.pollFunc = t.armUnlessExpired
+	if t.rawConn, err = t.f.SyscallConn(); err != nil {
 		t.f.Close()
 		return nil, fmt.Errorf("create timerfd: %w", err)
 	}
@@ -62,7 +62,7 @@ func (t *Timer) Sleep(ctx context.Context, until time.Time) error {
 	}
 	t.deadline = until
 	t.errno = 0
-	if err := t.raw.Read(t.poll); err != nil && ctx.Err() == nil {
+	if err := t.rawConn.Read(t.pollFunc); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("wait for timerfd: %w", err)
 	}
 	if t.errno != 0 {
@@ -74,7 +74,7 @@ func (t *Timer) Sleep(ctx context.Context, until time.Time) error {
 // armUnlessExpired returns true if the deadline has passed or the timer cannot be set. Otherwise it sets the timer to
 // the deadline, which also clears earlier expirations, so the file is never read. It makes a raw system call, so that
 // the runtime's sysmon thread is not woken.
-func (t *Timer) expired(fd uintptr) bool {
+func (t *Timer) armUnlessExpired(fd uintptr) bool {
 	d := time.Until(t.deadline)
 	if d <= 0 {
 		return true

@@ -22,7 +22,7 @@ func TestSleepNeverEndsEarlyAndCanBeUsedAgain(t *testing.T) {
 	}
 }
 
-func TestSleepEndsWithItsContext(t *testing.T) {
+func TestSleepReturnsEarlyWhenContextExpires(t *testing.T) {
 	timer, err := New()
 	if err != nil {
 		t.Fatal(err)
