@@ -25,7 +25,7 @@ type Events struct {
 	*attachedObject
 	// Mappings of the ring buffer's consumer and producer positions. The data follows the producer's page, and is
 	// mapped twice in a row.
-	consumer, producer []byte
+	consumerMem, producerMem []byte
 
 	tracing bool
 	// copies of the BPF variables "limit" (event count at which tracing pauses) and "dropped" (lost events)
@@ -57,9 +57,9 @@ func openEvents() (*Events, error) {
 	e := &Events{attachedObject: a, limit: maxEventBudget, lastRefill: monotonicNanos()}
 	ring := a.Maps["bo_events"]
 	page := os.Getpagesize()
-	e.consumer, err = a.mmap(ring, 0, page, unix.PROT_READ|unix.PROT_WRITE)
+	e.consumerMem, err = a.mmap(ring, 0, page, unix.PROT_READ|unix.PROT_WRITE)
 	if err == nil {
-		e.producer, err = a.mmap(ring, page, page+2*int(ring.MaxEntries()), unix.PROT_READ)
+		e.producerMem, err = a.mmap(ring, page, page+2*int(ring.MaxEntries()), unix.PROT_READ)
 	}
 	if err != nil {
 		return nil, errors.Join(err, a.close())
@@ -123,9 +123,9 @@ func (e *Events) Resting() bool { return len(e.links) < len(e.Programs) }
 // Drain calls f with each new event, which is valid only during the call. It reads the ring buffer in place, because
 // the reader of cilium/ebpf would take a lock and make a copy for each record.
 func (e *Events) Drain(f func(*Event)) {
-	data := e.producer[os.Getpagesize():]
-	consumed := (*atomic.Uint64)(unsafe.Pointer(&e.consumer[0]))
-	end := (*atomic.Uint64)(unsafe.Pointer(&e.producer[0])).Load()
+	data := e.producerMem[os.Getpagesize():]
+	consumed := (*atomic.Uint64)(unsafe.Pointer(&e.consumerMem[0]))
+	end := (*atomic.Uint64)(unsafe.Pointer(&e.producerMem[0])).Load()
 	at := consumed.Load()
 	for ; at < end; at += unix.BPF_RINGBUF_HDR_SZ + uint64(unsafe.Sizeof(Event{})) {
 		record := data[at&uint64(len(data)/2-1):]

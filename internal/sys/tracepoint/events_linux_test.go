@@ -12,7 +12,7 @@ import (
 
 // If the BPF verifier rejects a program, brownout works without it and other tests skip. This test fails instead, so
 // that the rejection is noticed.
-func TestTheVerifierAcceptsEveryProgram(t *testing.T) {
+func TestBPFVerifierAcceptsEveryProgram(t *testing.T) {
 	needs.Host(t, needs.Root, needs.File("/sys/kernel/btf/vmlinux"))
 	kernel, err := btf.LoadKernelSpec()
 	if err != nil {

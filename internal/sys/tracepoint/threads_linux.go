@@ -17,18 +17,18 @@ type Counter int
 
 // The counters of a group. Those before [Runs] are times, which also grow while a wait is in progress.
 const (
-	running   Counter = iota // the state of a thread that is on a CPU; its time is not counted
-	Runnable                 // time waiting for a CPU
-	Throttled                // time throttled by a CPU quota
-	asleep                   // time asleep for an unknown reason; the next three counters cover known reasons
-	Disk                     // time asleep in a sync or file system call
-	Lock                     // time asleep on a contended lock
-	Fault                    // time asleep in a page fault or a memory stall
-	Reclaim                  // time in memory reclaim
-	Sync                     // time in fsync and similar calls, from entry to return
-	Read                     // time in reads from files
-	Write                    // time in writes to files
-	File                     // time in other file system calls
+	runningState     Counter = iota // the state of a thread that is on a CPU; its time is not counted
+	Runnable                        // time waiting for a CPU
+	Throttled                       // time throttled by a CPU quota
+	unknownSleepTime                // time asleep for an unknown reason; the next three counters cover known reasons
+	Disk                            // time asleep in a sync or file system call
+	Lock                            // time asleep on a contended lock
+	Fault                           // time asleep in a page fault or a memory stall
+	Reclaim                         // time in memory reclaim
+	Sync                            // time in fsync and similar calls, from entry to return
+	Read                            // time in reads from files
+	Write                           // time in writes to files
+	File                            // time in other file system calls
 
 	Runs  // number of times that a thread got a CPU
 	Disks // number of sleeps in a sync or file system call
@@ -57,27 +57,27 @@ type Threads struct {
 	*attachedObject
 	totalsMem []byte // the memory-mapped bo_totals map
 
-	mu          sync.Mutex // guards the fields below
-	groups      []groupState
-	openedAt    int64
-	resumedAt   int64 // time in ns at which the programs were last attached
-	pausedAt    int64 // time in ns at which [Threads.Rest] detached the programs; 0 while they are attached
-	restedNanos int64 // total time in ns for which the programs were detached, up to the last Resume
-	numRests    uint32
+	mu            sync.Mutex // guards the fields below
+	groups        []groupState
+	openedAt      int64
+	attachedAt    int64 // time in ns at which the programs were last attached
+	detachedAt    int64 // time in ns at which [Threads.Rest] detached the programs; 0 while they are attached
+	detachedNanos int64 // total time in ns for which the programs were detached, up to the last Resume
+	numDetaches   uint32
 }
 
 // A groupState is the userspace state of one group's counters.
 type groupState struct {
-	clocks       [Runs]waitClock
-	windowStart  Totals // the totals at the time when the programs were last attached
-	windowCounts Totals // the counts from the last attach until the programs were detached; set by Rest
+	waitTimes           [Runs]waitTimeCounter
+	totalsAtAttach      Totals // the totals at the time when the programs were last attached
+	countsWhileAttached Totals // the counts from the last attach until the programs were detached; set by Rest
 }
 
-// A waitClock is the userspace state of a time counter that grows while threads wait.
+// A waitTimeCounter is the userspace state of a time counter that grows while threads wait.
 //
 // The BPF programs keep such a counter in one word, so that one load is consistent: the low 16 bits count the waiting
 // threads, and the rest is the sum of the waits' end times minus the sum of their start times.
-type waitClock struct {
+type waitTimeCounter struct {
 	last  uint64 // the previous reading, shifted left by waiterBits; it may wrap around
 	total uint64
 }
@@ -88,7 +88,7 @@ const (
 	totalsSize = 32 * 8
 )
 
-func (c *waitClock) read(word, now uint64) uint64 {
+func (c *waitTimeCounter) read(word, now uint64) uint64 {
 	waiters := word & (1<<waiterBits - 1)
 	shifted := word - waiters + waiters*now<<waiterBits
 	// Ignore a decrease, which means that the previous reading was slightly too high.
@@ -126,7 +126,7 @@ func openThreads(groups int) (*Threads, error) {
 	now := monotonicNanos()
 	return &Threads{
 		attachedObject: a, totalsMem: memory, groups: make([]groupState, groups), openedAt: now,
-		resumedAt: now,
+		attachedAt: now,
 	}, nil
 }
 
@@ -152,10 +152,10 @@ func (t *Threads) totals(group int) Totals {
 		if c == Reclaim { // the memory reclaim programs are never detached, so this counter needs no extrapolation
 			continue
 		}
-		if t.pausedAt != 0 {
-			totals[c] = uint64(float64(g.windowCounts[c]) * float64(monotonicNanos()-t.resumedAt) / float64(t.pausedAt-t.resumedAt))
+		if t.detachedAt != 0 {
+			totals[c] = uint64(float64(g.countsWhileAttached[c]) * float64(monotonicNanos()-t.attachedAt) / float64(t.detachedAt-t.attachedAt))
 		}
-		totals[c] += g.windowStart[c]
+		totals[c] += g.totalsAtAttach[c]
 	}
 	return totals
 }
@@ -171,7 +171,7 @@ func (t *Threads) readCounters(group int) (totals Totals) {
 	}
 	now := monotonicNanos()
 	for c := range Runs {
-		totals[c] = t.groups[group].clocks[c].read(totals[c], uint64(now))
+		totals[c] = t.groups[group].waitTimes[c].read(totals[c], uint64(now))
 	}
 	return totals
 }
@@ -182,9 +182,9 @@ func (t *Threads) Rest() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range t.groups {
-		t.groups[i].windowCounts = t.readCounters(i)
+		t.groups[i].countsWhileAttached = t.readCounters(i)
 	}
-	t.pausedAt = monotonicNanos()
+	t.detachedAt = monotonicNanos()
 	return t.detachPrograms("bo_sys_enter", "bo_sys_exit", "bo_sched_wakeup", "bo_sched_switch")
 }
 
@@ -195,19 +195,19 @@ func (t *Threads) Resume() error {
 	defer t.mu.Unlock()
 	for i := range t.groups {
 		g := &t.groups[i]
-		g.windowStart = t.totals(i)
+		g.totalsAtAttach = t.totals(i)
 		for c := range numCounters {
 			if c != Reclaim {
 				t.counterWord(i, c).Store(0)
 			}
 		}
-		g.clocks = [Runs]waitClock{Reclaim: g.clocks[Reclaim]}
+		g.waitTimes = [Runs]waitTimeCounter{Reclaim: g.waitTimes[Reclaim]}
 	}
-	t.resumedAt = monotonicNanos()
-	t.restedNanos += t.resumedAt - t.pausedAt
-	t.pausedAt = 0
-	t.numRests++
-	if err := t.Variables["rests"].Set(t.numRests); err != nil {
+	t.attachedAt = monotonicNanos()
+	t.detachedNanos += t.attachedAt - t.detachedAt
+	t.detachedAt = 0
+	t.numDetaches++
+	if err := t.Variables["rests"].Set(t.numDetaches); err != nil {
 		return err
 	}
 	return t.attachPrograms("bo_sys_exit", "bo_sched_wakeup") // attach the programs that end a wait before those that start one
@@ -218,7 +218,7 @@ func (t *Threads) Resume() error {
 func (t *Threads) Coverage() float64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return 1 - float64(t.restedNanos)/float64(monotonicNanos()-t.openedAt)
+	return 1 - float64(t.detachedNanos)/float64(monotonicNanos()-t.openedAt)
 }
 
 // Neighbours returns how long a group waited for a CPU behind the long time slices of tasks outside of all groups, by

@@ -15,10 +15,10 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestWaitClockIncludesWaitsInProgress(t *testing.T) {
+func TestWaitTimeCounterIncludesWaitsInProgress(t *testing.T) {
 	const boot = 1<<48 - 150 // chosen so that the shifted time wraps around during the test
 	start := func(at uint64) uint64 { return 1 - (boot+at)<<waiterBits }
-	var c waitClock
+	var c waitTimeCounter
 	for _, tt := range []struct{ word, now, want uint64 }{
 		{0, 50, 0},
 		{start(100), 130, 30},
@@ -60,7 +60,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-func TestThreadsCountsIOLockAndRunQueueWaits(t *testing.T) {
+func TestThreadTracerCountsIOLockAndRunQueueWaits(t *testing.T) {
 	needs.Host(t, needs.Root)
 	threads, err := OpenThreads(5)
 	needs.Supported(t, err)
@@ -135,7 +135,7 @@ func TestThreadsCountsIOLockAndRunQueueWaits(t *testing.T) {
 	})
 }
 
-func TestWaitThatEndsWhileDetachedStopsCounting(t *testing.T) {
+func TestLockWaitStopsCountingIfItEndsWhileBPFProgramsAreDetached(t *testing.T) {
 	needs.Host(t, needs.Root)
 	threads, err := OpenThreads(1)
 	needs.Supported(t, err)
