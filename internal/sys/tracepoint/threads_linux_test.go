@@ -82,7 +82,7 @@ func TestThreadTracerCountsIOLockAndRunQueueWaits(t *testing.T) {
 			t.Errorf("times grow after the exit: %v, then %v", got, again)
 		}
 	})
-	t.Run("a lock wait counts while it lasts", func(t *testing.T) {
+	t.Run("a lock wait is counted while it is in progress", func(t *testing.T) {
 		f, err := os.Create(filepath.Join(t.TempDir(), "lock"))
 		if err == nil {
 			defer f.Close()
