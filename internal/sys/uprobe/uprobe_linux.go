@@ -26,9 +26,9 @@ type Site struct {
 
 // A Trap counts the executions of a set of instructions, and stops the process that makes the nth execution.
 type Trap struct {
-	counters, hits *ebpf.Map
-	reader         *ringbuf.Reader
-	closers        []io.Closer // the BPF programs and their uprobes
+	counters, hitRingBuffer *ebpf.Map
+	reader                  *ringbuf.Reader
+	closers                 []io.Closer // the BPF programs and their uprobes
 }
 
 // Keys of the [Trap.counters] map.
@@ -73,7 +73,7 @@ func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err
 	if err := errors.Join(unix.Stat(fmt.Sprintf("/proc/%d/ns/pid", init), &namespace), t.makeMaps()); err != nil {
 		return nil, err
 	}
-	if t.reader, err = ringbuf.NewReader(t.hits); err != nil {
+	if t.reader, err = ringbuf.NewReader(t.hitRingBuffer); err != nil {
 		return nil, err
 	}
 	for i, site := range sites {
@@ -105,7 +105,7 @@ func (t *Trap) makeMaps() (err error) {
 	})
 	if err == nil {
 		page := uint32(os.Getpagesize())
-		t.hits, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_hits", Type: ebpf.RingBuf, MaxEntries: page})
+		t.hitRingBuffer, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_hits", Type: ebpf.RingBuf, MaxEntries: page})
 	}
 	return err
 }
@@ -139,7 +139,7 @@ func (t *Trap) loadProgram(namespace unix.Stat_t, nth, site int) (*ebpf.Program,
 			asm.JNE.Imm(asm.R1, int32(nth-1), "return"),
 			asm.Mov.Imm(asm.R1, int32(unix.SIGSTOP)), asm.FnSendSignalThread.Call(),
 			asm.StoreImm(asm.RFP, key, int64(site), asm.Word),
-			asm.LoadMapPtr(asm.R1, t.hits.FD()),
+			asm.LoadMapPtr(asm.R1, t.hitRingBuffer.FD()),
 			asm.Mov.Reg(asm.R2, asm.RFP), asm.Add.Imm(asm.R2, key), asm.Mov.Imm(asm.R3, 4), asm.Mov.Imm(asm.R4, 0),
 			asm.FnRingbufOutput.Call(),
 			asm.Mov.Imm(asm.R0, 0).WithSymbol("return"), asm.Return(),
@@ -172,6 +172,6 @@ func (t *Trap) Close() (executions int) {
 		t.reader.Close()
 	}
 	t.counters.Close()
-	t.hits.Close()
+	t.hitRingBuffer.Close()
 	return executions
 }
