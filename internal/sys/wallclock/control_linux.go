@@ -34,7 +34,7 @@ func CanRestore() bool {
 	return strings.Contains(string(raw), "tsc")
 }
 
-type reply struct {
+type tracerReply struct {
 	Readings []Reading
 	Error    string
 }
@@ -68,7 +68,7 @@ func Start(cmd *exec.Cmd) (*Tracer, error) {
 func (t *Tracer) Do(req Request) ([]Reading, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var r reply
+	var r tracerReply
 	if err := errors.Join(t.in.Encode(req), t.out.Decode(&r)); err != nil {
 		return nil, fmt.Errorf("the clock tracer has exited: %w", err)
 	}
@@ -84,8 +84,8 @@ func Main() int {
 	runtime.LockOSThread()
 	const maxThreads = 1 << 16
 	t := &tracer{
-		threads: map[int]*thread{}, processes: map[int]*process{},
-		events: make(chan event, maxThreads), seized: make(chan struct{}, 1),
+		threads: map[int]*tracedThread{}, processes: map[int]*tracedProcess{},
+		events: make(chan ptraceEvent, maxThreads), threadAttached: make(chan struct{}, 1),
 	}
 	go t.collectEvents()
 	requests := make(chan Request)
@@ -93,13 +93,13 @@ func Main() int {
 	for {
 		select {
 		case e := <-t.events:
-			t.handle(e)
+			t.handleEvent(e)
 		case req, ok := <-requests:
 			if !ok {
 				return 0
 			}
-			var r reply
-			if err := t.apply(req); err != nil {
+			var r tracerReply
+			if err := t.applyRequest(req); err != nil {
 				r.Error = err.Error()
 			} else if req.Read {
 				r.Readings = t.readClocks()
@@ -122,7 +122,7 @@ func decodeRequests(from io.Reader, to chan<- Request) {
 	}
 }
 
-func (t *tracer) apply(req Request) error {
+func (t *tracer) applyRequest(req Request) error {
 	if runtime.GOARCH != "amd64" {
 		return errors.New("it is implemented only for x86-64, and this host is " + runtime.GOARCH)
 	}
@@ -133,11 +133,11 @@ func (t *tracer) apply(req Request) error {
 		}
 		t.vdso = v
 	}
-	var known []*thread
+	var known []*tracedThread
 	if req.Skew != nil {
 		t.skew = *req.Skew
 		known = slices.Collect(maps.Values(t.threads))
 	}
-	t.redirect = !t.skew.None() || !req.Restore
-	return t.update(req.Roots, known)
+	t.redirectVDSO = !t.skew.None() || !req.Restore
+	return t.attachAndApplySkew(req.Roots, known)
 }

@@ -42,8 +42,8 @@ func (r *registers) arg(i int) *uint64 {
 // scratchAddr returns the address of six unused words on the stack, below the red zone.
 func (r *registers) scratchAddr() uint64 { return (r.sp - redZone - 6*8) &^ 15 }
 
-// rewound returns a copy of the registers that makes the thread repeat the system call that it is entering.
-func (r *registers) rewound() *registers {
+// rewoundToRepeatSyscall returns a copy of the registers that makes the thread repeat the system call that it is entering.
+func (r *registers) rewoundToRepeatSyscall() *registers {
 	again := *r
 	again.pc -= 2
 	again.result = r.syscallNr
@@ -51,9 +51,9 @@ func (r *registers) rewound() *registers {
 	return &again
 }
 
-// transfer gets or sets the registers of a stopped thread, depending on the ptrace request, and reports whether it
+// getOrSet gets or sets the registers of a stopped thread, depending on the ptrace request, and reports whether it
 // succeeded.
-func (r *registers) transfer(request, tid int) bool {
+func (r *registers) getOrSet(request, tid int) bool {
 	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, uintptr(request), uintptr(tid), 0, uintptr(unsafe.Pointer(r)), 0, 0)
 	return errno == 0
 }
@@ -66,17 +66,17 @@ func ptrace(request, tid, data int) error {
 	return nil
 }
 
-// stillStopped reports whether the thread is still in the stop that the event reported. If another thread has called
+// isStillStopped reports whether the thread is still in the stop that the event reported. If another thread has called
 // exec since then, the thread ID belongs to that other thread.
-func (e event) stillStopped() bool {
+func (e ptraceEvent) isStillStopped() bool {
 	var info unix.Siginfo
 	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_GETSIGINFO, uintptr(e.tid), 0,
 		uintptr(unsafe.Pointer(&info)), 0, 0)
 	return errno == 0 && (info.Code>>8 != unix.PTRACE_EVENT_EXEC || e.status>>16 == unix.PTRACE_EVENT_EXEC)
 }
 
-// peek reads n words of a stopped thread's memory, or returns nil.
-func peek(tid int, addr uint64, n int) []int64 {
+// peekWords reads n words of a stopped thread's memory, or returns nil.
+func peekWords(tid int, addr uint64, n int) []int64 {
 	raw := make([]byte, 8*n)
 	if _, err := unix.PtracePeekData(tid, uintptr(addr), raw); err != nil {
 		return nil
@@ -86,8 +86,8 @@ func peek(tid int, addr uint64, n int) []int64 {
 	return words
 }
 
-// poke writes words to a stopped thread's memory, and reports whether it could.
-func poke(tid int, addr uint64, words ...int64) bool {
+// pokeWords writes words to a stopped thread's memory, and reports whether it could.
+func pokeWords(tid int, addr uint64, words ...int64) bool {
 	raw, _ := binary.Append(nil, littleEndian, words) // cannot fail for fixed-size values
 	_, err := unix.PtracePokeData(tid, uintptr(addr), raw)
 	return err == nil

@@ -27,17 +27,17 @@ func (s Skew) At(host int64) time.Duration {
 	return s.Offset + time.Duration(s.Rate*float64(host-s.Since))
 }
 
-// farFuture is a time in the year 2223, in Unix nanoseconds. Later deadlines mean "never".
-const farFuture = 8e18
+// farFutureNanos is a time in the year 2223, in Unix nanoseconds. Later deadlines mean "never".
+const farFutureNanos = 8e18
 
 // hostTime returns the host's time at which the skewed clock shows t. The result is always positive, since zero would
 // disarm a timer.
 func (s Skew) hostTime(t int64) int64 {
 	elapsed := (float64(t-s.Since) - float64(s.Offset)) / (1 + s.Rate)
-	if elapsed > farFuture-float64(s.Since) {
-		return farFuture
+	if elapsed > farFutureNanos-float64(s.Since) {
+		return farFutureNanos
 	}
-	return max(s.Since+int64(max(elapsed, -farFuture)), 1)
+	return max(s.Since+int64(max(elapsed, -farFutureNanos)), 1)
 }
 
 // A Reading is the time of day that one process got from its own call of clock_gettime.

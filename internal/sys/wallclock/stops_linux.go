@@ -8,17 +8,17 @@ import (
 )
 
 // A ptraceEvent reports that a traced thread has stopped or exited.
-type event struct {
+type ptraceEvent struct {
 	tid    int
 	status unix.WaitStatus
 }
 
-// syscallStop is the signal of a stop at the entry or the exit of a system call.
-const syscallStop = unix.SIGTRAP | 0x80
+// syscallStopSignal is the signal of a stop at the entry or the exit of a system call.
+const syscallStopSignal = unix.SIGTRAP | 0x80
 
-// handle processes an event and lets the thread continue. It ignores ptrace errors: a request fails only if the thread
+// handleEvent processes an event and lets the thread continue. It ignores ptrace errors: a request fails only if the thread
 // was killed, and the thread's next event reports that.
-func (t *tracer) handle(e event) {
+func (t *tracer) handleEvent(e ptraceEvent) {
 	if !e.status.Stopped() {
 		delete(t.threads, e.tid)
 		delete(t.processes, e.tid) // a process's main thread is the last to report its exit
@@ -27,18 +27,18 @@ func (t *tracer) handle(e event) {
 	t.reapMu.Lock()
 	defer t.reapMu.Unlock()
 	var r registers
-	if !e.stillStopped() || !r.transfer(ptraceGetRegs, e.tid) {
+	if !e.isStillStopped() || !r.getOrSet(ptraceGetRegs, e.tid) {
 		return
 	}
 	before := r
 	th := t.threads[e.tid]
 	if th == nil {
-		th = t.adopt(e.tid)
+		th = t.registerNewThread(e.tid)
 	}
 	request := unix.PTRACE_CONT
 	deliver := 0
 	switch kind, sig := int(e.status>>16), e.status.StopSignal(); {
-	case sig == syscallStop:
+	case sig == syscallStopSignal:
 		t.onSyscallStop(th, &r)
 	case kind == unix.PTRACE_EVENT_SECCOMP:
 		t.onSeccompStop(th, &r)
@@ -53,7 +53,7 @@ func (t *tracer) handle(e event) {
 		request = unix.PTRACE_LISTEN
 	case kind == 0:
 		deliver = int(sig)
-		th.endRead(&r) // restore the program's own registers, which a signal handler must see
+		th.endClockRead(&r) // restore the program's own registers, which a signal handler must see
 	}
 	if r.segment != codeSegment64 {
 		th.process.problem = "it is a 32-bit program"
@@ -62,9 +62,9 @@ func (t *tracer) handle(e event) {
 		t.rewindToEntry(th, &r)
 	}
 	if r != before {
-		r.transfer(ptraceSetRegs, e.tid)
+		r.getOrSet(ptraceSetRegs, e.tid)
 	}
-	if request == unix.PTRACE_CONT && (th.atExit != nil || th.hasTracerWork()) {
+	if request == unix.PTRACE_CONT && (th.onSyscallExit != nil || th.hasTracerWork()) {
 		request = unix.PTRACE_SYSCALL
 	}
 	_ = ptrace(request, e.tid, deliver)
@@ -72,7 +72,7 @@ func (t *tracer) handle(e event) {
 
 // undoablePrologues holds the function prologues that rewindToEntry can undo, as machine code. The value is true if the
 // prologue pushes rbp.
-var prologues = map[string]bool{
+var undoablePrologues = map[string]bool{
 	"\x55":             true,  // push rbp
 	"\x55\x48\x89\xe5": true,  // push rbp; mov rbp,rsp
 	"\xf3\x0f\x1e\xfa": false, // endbr64
@@ -80,21 +80,21 @@ var prologues = map[string]bool{
 
 // rewindToEntry moves a thread back to the entry of a vDSO function if it stopped within the first bytes. Otherwise it
 // would continue in the middle of the jump that was written there while it was stopped.
-func (t *tracer) rewindToEntry(th *thread, r *registers) {
+func (t *tracer) rewindToEntry(th *tracedThread, r *registers) {
 	executed := t.vdso.executedPrologue(r.pc - th.process.vdsoAddr)
-	pushed, known := prologues[executed]
+	pushed, known := undoablePrologues[executed]
 	if !known {
 		return
 	}
 	r.pc -= uint64(len(executed))
-	if top := peek(th.tid, r.sp, 1); pushed && top != nil {
+	if top := peekWords(th.tid, r.sp, 1); pushed && top != nil {
 		r.rbp = uint64(top[0])
 		r.sp += 8
 	}
 }
 
 // registerNewThread records a thread that a traced thread has created, before the new thread's first instruction.
-func (t *tracer) adopt(tid int) *thread {
+func (t *tracer) registerNewThread(tid int) *tracedThread {
 	th := t.addThread(readProcInt(tid, "status", "Tgid:"), tid)
 	if p := th.process; p.pid == tid {
 		parent := t.processes[readProcInt(tid, "status", "PPid:")]
@@ -107,16 +107,16 @@ func (t *tracer) adopt(tid int) *thread {
 
 // hasTracerWork reports whether the thread must install the filter or read its clock for the tracer before its next
 // system call.
-func (th *thread) hasTracerWork() bool {
+func (th *tracedThread) hasTracerWork() bool {
 	p := th.process
 	return th.savedRegs == nil && p.problem == "" && p.vdsoAddr != 0 && (p.readRequested || !p.hasFilter)
 }
 
 // onSyscallStop handles the entry and the exit of a system call. If the thread has work to do for the tracer, it does
 // that first and then repeats its own call.
-func (t *tracer) onSyscallStop(th *thread, r *registers) {
-	atExit := th.atExit
-	th.atExit = nil
+func (t *tracer) onSyscallStop(th *tracedThread, r *registers) {
+	atExit := th.onSyscallExit
+	th.onSyscallExit = nil
 	p := th.process
 	switch side, _ := unix.PtraceGetEventMsg(th.tid); {
 	case side == unix.PTRACE_EVENTMSG_SYSCALL_EXIT && atExit != nil:
@@ -124,30 +124,30 @@ func (t *tracer) onSyscallStop(th *thread, r *registers) {
 	case side != unix.PTRACE_EVENTMSG_SYSCALL_ENTRY || !th.hasTracerWork():
 	case !p.hasFilter && p.installingFilter:
 		// another thread is installing the filter; retry the call so that it does not escape the filter
-		again := r.rewound()
+		again := r.rewoundToRepeatSyscall()
 		r.syscallNr = unix.SYS_GETPID
-		th.atExit = func(r *registers) { *r = *again }
+		th.onSyscallExit = func(r *registers) { *r = *again }
 	case !p.hasFilter:
 		t.installFilter(th, r)
 	default:
-		th.savedRegs = r.rewound()
+		th.savedRegs = r.rewoundToRepeatSyscall()
 		th.readID = t.numReads
 		r.syscallNr = unix.SYS_GETPID
-		r.pc = p.vdsoAddr + t.vdso.stubOffset + stubRead
+		r.pc = p.vdsoAddr + t.vdso.stubOffset + stubReadOffset
 		r.sp = r.scratchAddr()
 	}
 }
 
 // installFilter has a thread install the filter for its whole process.
-func (t *tracer) installFilter(th *thread, r *registers) {
+func (t *tracer) installFilter(th *tracedThread, r *registers) {
 	p := th.process
-	again := r.rewound()
+	again := r.rewoundToRepeatSyscall()
 	r.syscallNr = unix.SYS_SECCOMP
 	r.rdi = unix.SECCOMP_SET_MODE_FILTER
 	r.rsi = unix.SECCOMP_FILTER_FLAG_TSYNC | unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW
-	r.rdx = p.vdsoAddr + t.vdso.stubOffset + stubProgram
+	r.rdx = p.vdsoAddr + t.vdso.stubOffset + stubFilterHeaderOffset
 	p.installingFilter = true
-	th.atExit = func(r *registers) {
+	th.onSyscallExit = func(r *registers) {
 		p.installingFilter = false
 		switch {
 		case r.result == 0:
@@ -162,25 +162,25 @@ func (t *tracer) installFilter(th *thread, r *registers) {
 }
 
 // onSeccompStop handles a system call that the filter has stopped.
-func (t *tracer) onSeccompStop(th *thread, r *registers) {
+func (t *tracer) onSeccompStop(th *tracedThread, r *registers) {
 	p := th.process
 	switch {
-	case th.savedRegs != nil && r.pc == p.vdsoAddr+t.vdso.stubOffset+stubEnd:
-		if w := peek(th.tid, r.sp, 6); w != nil && p.readRequested && th.readID == t.numReads {
+	case th.savedRegs != nil && r.pc == p.vdsoAddr+t.vdso.stubOffset+stubEndOffset:
+		if w := peekWords(th.tid, r.sp, 6); w != nil && p.readRequested && th.readID == t.numReads {
 			before := time.Unix(w[0], w[1])
 			half := time.Unix(w[4], w[5]).Sub(before) / 2
 			host := before.Add(half)
 			p.reading = Reading{Host: host.UnixNano(), Offset: time.Unix(w[2], w[3]).Sub(host), Within: half}
-			p.readRequested = half > readPrecision // an imprecise reading means that the thread was preempted, so read again
+			p.readRequested = half > maxReadUncertainty // an imprecise reading means that the thread was preempted, so read again
 		}
-		th.endRead(r)
+		th.endClockRead(r)
 	case !t.skew.None():
-		th.atExit = t.skew.convert(th.tid, r)
+		th.onSyscallExit = t.skew.convertSyscall(th.tid, r)
 	}
 }
 
 // endClockRead restores the program's registers, if the thread is running the injected routine that reads its clock.
-func (th *thread) endRead(r *registers) {
+func (th *tracedThread) endClockRead(r *registers) {
 	if th.savedRegs != nil {
 		*r = *th.savedRegs
 		th.savedRegs = nil

@@ -4,11 +4,11 @@ package wallclock
 // words precede the code: base, rate, and the address of the vDSO's clock_gettime. For a host time t, the skewed time
 // is t + base + t*rate>>32 in nanoseconds, modulo 2^64.
 const (
-	stubGettime      = 0x29
-	stubGettimeofday = 0x85
-	stubTime         = 0xb4
-	stubRead         = 0xd2
-	stubEnd          = 0xfa
+	stubGettimeOffset      = 0x29
+	stubGettimeofdayOffset = 0x85
+	stubTimeOffset         = 0xb4
+	stubReadOffset         = 0xd2
+	stubEndOffset          = 0xfa
 )
 
 // bypassMarker identifies the system calls of the injected code, which passes it as the unused sixth argument. The

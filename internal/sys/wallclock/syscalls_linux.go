@@ -96,9 +96,9 @@ func restartThroughFilter(tid int, r *registers) {
 	}
 }
 
-// convert applies the skew to a system call that the filter has stopped. It returns a function to run at the call's
+// convertSyscall applies the skew to a system call that the filter has stopped. It returns a function to run at the call's
 // exit, or nil.
-func (s Skew) convert(tid int, r *registers) func(*registers) {
+func (s Skew) convertSyscall(tid int, r *registers) func(*registers) {
 	switch r.syscallNr {
 	case unix.SYS_CLOCK_GETTIME:
 		return s.convertResult(tid, r.rsi, time.Nanosecond)
@@ -109,7 +109,7 @@ func (s Skew) convert(tid int, r *registers) func(*registers) {
 			if r.result > 0 {
 				now := time.Now()
 				r.result = now.Add(s.At(now.UnixNano())).Unix()
-				poke(tid, r.rdi, r.result) // ignore a failure, since the pointer may be null
+				pokeWords(tid, r.rdi, r.result) // ignore a failure, since the pointer may be null
 			}
 		}
 	}
@@ -118,10 +118,10 @@ func (s Skew) convert(tid int, r *registers) func(*registers) {
 
 func (s Skew) convertResult(tid int, addr uint64, unit time.Duration) func(*registers) {
 	return func(r *registers) {
-		if value := peek(tid, addr, 2); r.result == 0 && value != nil {
+		if value := peekWords(tid, addr, 2); r.result == 0 && value != nil {
 			t := value[0]*1e9 + value[1]*int64(unit)
 			t += int64(s.At(t))
-			poke(tid, addr, t/1e9, t%1e9/int64(unit))
+			pokeWords(tid, addr, t/1e9, t%1e9/int64(unit))
 		}
 	}
 }
@@ -134,18 +134,18 @@ func (s Skew) convertDeadline(tid int, r *registers) func(*registers) {
 		return nil
 	}
 	original := *r.arg(arg)
-	value := peek(tid, original, words)
+	value := peekWords(tid, original, words)
 	if value == nil {
 		return nil
 	}
 	sec := value[words-2]
 	nsec := value[words-1]
 	// Leave the deadline unchanged if it disarms a timer, means "never", or is invalid.
-	if sec <= 0 || sec >= farFuture/1e9 || nsec < 0 || nsec >= 1e9 {
+	if sec <= 0 || sec >= farFutureNanos/1e9 || nsec < 0 || nsec >= 1e9 {
 		return nil
 	}
 	t := s.hostTime(sec*1e9 + nsec)
-	if !poke(tid, r.scratchAddr(), append(value[:words-2], t/1e9, t%1e9)...) {
+	if !pokeWords(tid, r.scratchAddr(), append(value[:words-2], t/1e9, t%1e9)...) {
 		return nil
 	}
 	*r.arg(arg) = r.scratchAddr()

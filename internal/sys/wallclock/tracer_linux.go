@@ -18,8 +18,8 @@ const (
 	stopPollInterval = 200 * time.Microsecond
 	// readTimeout is how long readClocks waits for the processes to read their clocks. A reading whose uncertainty
 	// exceeds maxReadUncertainty is repeated.
-	readTimeout   = 250 * time.Millisecond
-	readPrecision = 100 * time.Microsecond
+	readTimeout        = 250 * time.Millisecond
+	maxReadUncertainty = 100 * time.Microsecond
 
 	traceOptions = unix.PTRACE_O_TRACESYSGOOD | unix.PTRACE_O_TRACESECCOMP | unix.PTRACE_O_TRACEEXEC |
 		unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_TRACEFORK | unix.PTRACE_O_TRACEVFORK | unix.PTRACE_O_EXITKILL
@@ -28,22 +28,22 @@ const (
 // A tracer is the state of the tracer process. One locked OS thread owns it, as ptrace requires; collectEvents uses
 // only the last three fields. A thread that has stopped stays stopped until its event is handled.
 type tracer struct {
-	vdso      *vdso
-	skew      Skew
-	redirect  bool // whether the vDSO's clock functions jump to the stub
-	numReads  int  // number of read requests so far, which identifies the current one
-	threads   map[int]*thread
-	processes map[int]*process
+	vdso         *vdso
+	skew         Skew
+	redirectVDSO bool // whether the vDSO's clock functions jump to the stub
+	numReads     int  // number of read requests so far, which identifies the current one
+	threads      map[int]*tracedThread
+	processes    map[int]*tracedProcess
 
-	events chan event
-	seized chan struct{} // wakes collectEvents when a thread has been attached
+	events         chan ptraceEvent
+	threadAttached chan struct{} // wakes collectEvents when a thread has been attached
 	// reapMu is held while an event is collected or handled. An exec waits until the other threads are reaped, so it
 	// cannot take over the ID of a thread whose event is being handled.
 	reapMu sync.Mutex
 }
 
 // A tracedProcess is the tracer's state of one traced process.
-type process struct {
+type tracedProcess struct {
 	pid              int
 	vdsoAddr         uint64 // address of the process's vDSO; 0 until the stub is written to it
 	installingFilter bool   // one of the process's threads is installing the seccomp filter
@@ -55,12 +55,12 @@ type process struct {
 }
 
 // A tracedThread is the tracer's state of one traced thread.
-type thread struct {
-	tid       int
-	process   *process
-	atExit    func(*registers) // runs when the thread's current system call returns; may be nil
-	savedRegs *registers       // the program's registers while the thread runs the stub's read routine; otherwise nil
-	readID    int              // the value of tracer.numReads when the thread entered the read routine
+type tracedThread struct {
+	tid           int
+	process       *tracedProcess
+	onSyscallExit func(*registers) // runs when the thread's current system call returns; may be nil
+	savedRegs     *registers       // the program's registers while the thread runs the stub's read routine; otherwise nil
+	readID        int              // the value of tracer.numReads when the thread entered the read routine
 }
 
 // collectEvents sends the events of traced threads to t.events. It needs its own thread: PTRACE_SEIZE waits for an exec
@@ -69,38 +69,38 @@ func (t *tracer) collectEvents() {
 	for {
 		err := unix.Waitid(unix.P_ALL, 0, nil, unix.WEXITED|unix.WSTOPPED|unix.WALL|unix.WNOWAIT, nil)
 		if errors.Is(err, unix.ECHILD) {
-			<-t.seized
+			<-t.threadAttached
 		}
 		var status unix.WaitStatus
 		t.reapMu.Lock()
 		tid, _ := unix.Wait4(-1, &status, unix.WALL|unix.WNOHANG, nil)
 		t.reapMu.Unlock()
 		if tid > 0 {
-			t.events <- event{tid, status}
+			t.events <- ptraceEvent{tid, status}
 		}
 	}
 }
 
-func (t *tracer) addThread(pid, tid int) *thread {
+func (t *tracer) addThread(pid, tid int) *tracedThread {
 	if t.processes[pid] == nil {
-		t.processes[pid] = &process{pid: pid}
+		t.processes[pid] = &tracedProcess{pid: pid}
 	}
-	t.threads[tid] = &thread{tid: tid, process: t.processes[pid]}
+	t.threads[tid] = &tracedThread{tid: tid, process: t.processes[pid]}
 	return t.threads[tid]
 }
 
 // attachAndApplySkew attaches to the roots and their descendants. It applies the current skew to the processes of the
 // newly attached threads and of the threads in known. The threads are stopped meanwhile.
-func (t *tracer) update(roots []int, known []*thread) error {
+func (t *tracer) attachAndApplySkew(roots []int, known []*tracedThread) error {
 	stopped := known
-	interrupt(stopped)
+	interruptThreads(stopped)
 	for deadline := time.Now().Add(stopTimeout); ; <-time.After(stopPollInterval) {
 		// A search is sure to find every new thread only if all known threads had stopped before it began.
-		running := slices.ContainsFunc(stopped, func(th *thread) bool {
+		running := slices.ContainsFunc(stopped, func(th *tracedThread) bool {
 			_, runs := threadPC(th.tid)
 			return runs
 		})
-		found, err := t.seize(roots)
+		found, err := t.seizeNewThreads(roots)
 		if err != nil {
 			return err
 		}
@@ -112,14 +112,14 @@ func (t *tracer) update(roots []int, known []*thread) error {
 			return fmt.Errorf("the processes did not stop within %v", stopTimeout)
 		}
 	}
-	done := map[*process]bool{}
+	done := map[*tracedProcess]bool{}
 	for _, th := range stopped {
 		done[th.process] = done[th.process] || t.patchVDSO(th)
 	}
 	return nil
 }
 
-func interrupt(threads []*thread) {
+func interruptThreads(threads []*tracedThread) {
 	for _, th := range threads {
 		_ = unix.PtraceInterrupt(th.tid) // the thread may have exited
 	}
@@ -127,23 +127,23 @@ func interrupt(threads []*thread) {
 
 // stepOutOfPrologues lets the threads run for a moment if one has stopped in a prologue that rewindToEntry cannot undo.
 // It reports whether it did.
-func (t *tracer) stepOutOfPrologues(threads []*thread) bool {
-	inUnknownPrologue := func(th *thread) bool {
+func (t *tracer) stepOutOfPrologues(threads []*tracedThread) bool {
+	inUnknownPrologue := func(th *tracedThread) bool {
 		pc, _ := threadPC(th.tid)
 		done := t.vdso.executedPrologue(pc - vdsoBase(th.tid))
-		_, known := prologues[done]
+		_, known := undoablePrologues[done]
 		return done != "" && !known
 	}
 	if !slices.ContainsFunc(threads, inUnknownPrologue) {
 		return false
 	}
-	t.serveUntil(time.Millisecond, func() bool { return false })
-	interrupt(slices.Collect(maps.Values(t.threads)))
+	t.handleEventsUntil(time.Millisecond, func() bool { return false })
+	interruptThreads(slices.Collect(maps.Values(t.threads)))
 	return true
 }
 
-// seize attaches to and interrupts the threads of pids and their descendants that are not traced yet.
-func (t *tracer) seize(pids []int) (found []*thread, err error) {
+// seizeNewThreads attaches to and interrupts the threads of pids and their descendants that are not traced yet.
+func (t *tracer) seizeNewThreads(pids []int) (found []*tracedThread, err error) {
 	for queue := slices.Clone(pids); len(queue) > 0; queue = queue[1:] {
 		pid := queue[0]
 		tids, _ := proc.Threads(pid) // the process may have exited
@@ -159,14 +159,14 @@ func (t *tracer) seize(pids []int) (found []*thread, err error) {
 			}
 			found = append(found, t.addThread(pid, tid))
 			select {
-			case t.seized <- struct{}{}:
+			case t.threadAttached <- struct{}{}:
 			default:
 			}
 		}
 		children, _ := proc.Children(pid)
 		queue = append(queue, children...)
 	}
-	interrupt(found)
+	interruptThreads(found)
 	return found, nil
 }
 
@@ -185,13 +185,13 @@ func explainAttachError(tid int, cause error) error {
 }
 
 // patchVDSO writes the current skew to a thread's process, and reports whether the thread has a vDSO.
-func (t *tracer) patchVDSO(th *thread) bool {
+func (t *tracer) patchVDSO(th *tracedThread) bool {
 	p := th.process
 	p.vdsoAddr = vdsoBase(th.tid)
 	if p.vdsoAddr == 0 {
 		return false
 	}
-	err := t.vdso.write(th.tid, p.vdsoAddr, t.vdso.buildImage(p.vdsoAddr, t.skew, t.redirect))
+	err := t.vdso.write(th.tid, p.vdsoAddr, t.vdso.buildImage(p.vdsoAddr, t.skew, t.redirectVDSO))
 	if err != nil && vdsoBase(th.tid) == p.vdsoAddr {
 		p.problem = fmt.Sprint("change its vDSO: ", err)
 	}
@@ -206,9 +206,9 @@ func (t *tracer) readClocks() (all []Reading) {
 		p.readRequested = true
 		p.reading = Reading{}
 	}
-	interrupt(slices.Collect(maps.Values(t.threads)))
-	pending := func(p *process) bool { return p.readRequested && p.problem == "" && t.processes[p.pid] == p }
-	t.serveUntil(readTimeout, func() bool { return !slices.ContainsFunc(targets, pending) })
+	interruptThreads(slices.Collect(maps.Values(t.threads)))
+	pending := func(p *tracedProcess) bool { return p.readRequested && p.problem == "" && t.processes[p.pid] == p }
+	t.handleEventsUntil(readTimeout, func() bool { return !slices.ContainsFunc(targets, pending) })
 	for _, p := range targets {
 		p.readRequested = false
 		if st, err := proc.ReadStat(p.pid); err == nil && t.processes[p.pid] == p {
@@ -224,11 +224,11 @@ func (t *tracer) readClocks() (all []Reading) {
 }
 
 // handleEventsUntil handles the events of traced threads until done returns true or the time limit has passed.
-func (t *tracer) serveUntil(limit time.Duration, done func() bool) {
+func (t *tracer) handleEventsUntil(limit time.Duration, done func() bool) {
 	for timeout := time.After(limit); !done(); {
 		select {
 		case e := <-t.events:
-			t.handle(e)
+			t.handleEvent(e)
 		case <-timeout:
 			return
 		}

@@ -20,16 +20,16 @@ const jumpBytes = 5
 
 // A vdso holds the kernel's vDSO image, which is the same in all 64-bit processes. Positions are offsets in the image.
 type vdso struct {
-	image      []byte
-	entries    map[uint64]uint64 // maps the offset of a routine in the stub to that of the function it replaces
-	stubOffset uint64            // offset of the stub, in the unused end of the last page
+	image             []byte
+	entryByStubOffset map[uint64]uint64 // maps the offset of a routine in the stub to that of the function it replaces
+	stubOffset        uint64            // offset of the stub, in the unused end of the last page
 }
 
 // Offsets of the seccomp filter, relative to the injected stub. The filter's struct sock_fprog follows the stub's code,
 // and the filter's instructions follow that struct.
 const (
-	stubProgram = 0x100
-	stubFilter  = stubProgram + 16
+	stubFilterHeaderOffset = 0x100
+	stubFilterCodeOffset   = stubFilterHeaderOffset + 16
 )
 
 // readOwnVDSO reads the vDSO image from this process's memory.
@@ -50,7 +50,7 @@ func readOwnVDSO() (*vdso, error) {
 	}
 	page := uint64(os.Getpagesize())
 	size := (header.Shoff + uint64(header.Shnum)*uint64(header.Shentsize) + page - 1) / page * page
-	v := &vdso{image: make([]byte, size), stubOffset: size - stubFilter - uint64(binary.Size(seccompFilter))}
+	v := &vdso{image: make([]byte, size), stubOffset: size - stubFilterCodeOffset - uint64(binary.Size(seccompFilter))}
 	if _, err := mapped.ReadAt(v.image, 0); err != nil {
 		return nil, fmt.Errorf("read the vDSO: %w", err)
 	}
@@ -69,15 +69,15 @@ func (v *vdso) findEntries() error {
 	if err != nil {
 		return fmt.Errorf("parse the vDSO: %w", err)
 	}
-	v.entries = map[uint64]uint64{}
+	v.entryByStubOffset = map[uint64]uint64{}
 	for name, replacement := range map[string]uint64{
-		"__vdso_clock_gettime": stubGettime, "__vdso_gettimeofday": stubGettimeofday, "__vdso_time": stubTime,
+		"__vdso_clock_gettime": stubGettimeOffset, "__vdso_gettimeofday": stubGettimeofdayOffset, "__vdso_time": stubTimeOffset,
 	} {
 		i := slices.IndexFunc(symbols, func(s elf.Symbol) bool { return s.Name == name })
 		if i < 0 || symbols[i].Size < jumpBytes || symbols[i].Value >= v.stubOffset {
 			return fmt.Errorf("this kernel's vDSO has no %s that can be redirected", name)
 		}
-		v.entries[replacement] = symbols[i].Value
+		v.entryByStubOffset[replacement] = symbols[i].Value
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func vdsoBase(tid int) uint64 {
 // executedPrologue returns the code from a function's entry up to offset, if offset is inside the bytes that the jump
 // to the stub overwrites. Otherwise it returns "".
 func (v *vdso) executedPrologue(offset uint64) string {
-	for _, entry := range v.entries {
+	for _, entry := range v.entryByStubOffset {
 		if offset > entry && offset < entry+jumpBytes {
 			return string(v.image[entry:offset])
 		}
@@ -116,13 +116,13 @@ func (v *vdso) buildImage(base uint64, s Skew, redirect bool) []byte {
 	stub := image[v.stubOffset:]
 	littleEndian.PutUint64(stub, uint64(s.Offset)-drift.Uint64())
 	littleEndian.PutUint64(stub[8:], uint64(rate))
-	littleEndian.PutUint64(stub[16:], base+v.entries[stubGettime])
+	littleEndian.PutUint64(stub[16:], base+v.entryByStubOffset[stubGettimeOffset])
 	copy(stub[24:], stubCode)
-	littleEndian.PutUint64(stub[stubProgram:], uint64(len(seccompFilter)))
-	littleEndian.PutUint64(stub[stubProgram+8:], base+v.stubOffset+stubFilter)
-	_, _ = binary.Encode(stub[stubFilter:], littleEndian, seccompFilter) // cannot fail, since v.stubOffset leaves room for the filter
+	littleEndian.PutUint64(stub[stubFilterHeaderOffset:], uint64(len(seccompFilter)))
+	littleEndian.PutUint64(stub[stubFilterHeaderOffset+8:], base+v.stubOffset+stubFilterCodeOffset)
+	_, _ = binary.Encode(stub[stubFilterCodeOffset:], littleEndian, seccompFilter) // cannot fail, since v.stubOffset leaves room for the filter
 	if redirect {
-		for replacement, entry := range v.entries {
+		for replacement, entry := range v.entryByStubOffset {
 			image[entry] = 0xe9 // jmp
 			littleEndian.PutUint32(image[entry+1:], uint32(v.stubOffset+replacement-entry-jumpBytes))
 		}

@@ -156,7 +156,7 @@ func TestExternalSkewAppliesToClocksAndDeadlinesOfCProgram(t *testing.T) {
 	}
 }
 
-func TestExternalClockStepEndsWaitInProgress(t *testing.T) {
+func TestExternalForwardClockJumpEndsWaitInProgress(t *testing.T) {
 	s := startTraced(t, compileClocksProgram(t, "gcc"))
 	for _, step := range []time.Duration{time.Hour, 2 * time.Hour} {
 		s.runCommand("long")
@@ -165,7 +165,7 @@ func TestExternalClockStepEndsWaitInProgress(t *testing.T) {
 	}
 }
 
-func TestBusyGoProgramSurvivesSkewChanges(t *testing.T) {
+func TestBusyGoProgramSurvivesClockSkewChanges(t *testing.T) {
 	s := startTraced(t, os.Args[0], "_busy")
 	for range 3 {
 		for _, skew := range testSkews() {
@@ -177,7 +177,7 @@ func TestBusyGoProgramSurvivesSkewChanges(t *testing.T) {
 	}
 }
 
-func TestStoppedProcessStaysStoppedWhenSkewed(t *testing.T) {
+func TestStoppedProcessStaysStoppedWhenItsClockIsSkewed(t *testing.T) {
 	s := startTraced(t, os.Args[0], "_busy")
 	s.runCommand("now")
 	_ = unix.Kill(s.pid, unix.SIGSTOP)
