@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestEncodedOptionsDecodeToTheSameSettings(t *testing.T) {
+func TestEncodedNetemOptionsDecodeToTheSameSettings(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		n    Netem
@@ -38,7 +38,7 @@ func TestEncodedOptionsDecodeToTheSameSettings(t *testing.T) {
 	}
 }
 
-func TestFirstDifferenceDetectsChangedSettings(t *testing.T) {
+func TestFirstDifferenceDetectsChangedNetemSettings(t *testing.T) {
 	a := Netem{Delay: time.Millisecond, Loss: 0.1, Limit: 10}
 	for _, b := range []Netem{
 		{},
