@@ -8,7 +8,7 @@ import (
 
 var goals = slices.Concat(networkGoals(), diskGoals(), checkerGoals(), overheadGoals, sideBySideGoals)
 
-// sideBySideGoals compare this build with the baseline build of package sidebyside.
+// sideBySideGoals compare this build with the earlier build that package sidebyside uses as its baseline.
 var sideBySideGoals = []goal{
 	{"crash points a minute ÷ the baseline's, one PostgreSQL node", "CrashPoints/postgresql", "ratio", atLeast, 10, ""},
 	{"crash points a minute ÷ the baseline's, one Redis node", "CrashPoints/redis", "ratio", atLeast, 10, ""},
@@ -25,7 +25,7 @@ var sideBySideGoals = []goal{
 	{"the same, on slowfs", "TestbedCPU/kvserver_3000_slowfs", "testbed/nodes", atMost, 0.4, ""},
 }
 
-// overheadGoals limit the testbed's own cost.
+// overheadGoals limit the CPU time, memory and throughput that brownout itself costs during a run.
 var overheadGoals = []goal{
 	{"the testbed's CPU time ÷ the nodes'", "Overhead", "testbed/nodes", atMost, 0.4, ""},
 	{"throughput of a saturated Redis lost to request tracing", "Tracing/redis-server", "%lost", atMost, 3, ""},
@@ -39,7 +39,7 @@ var overheadGoals = []goal{
 	{"load generator's CPU time for each operation ÷ redis-benchmark's", "LoadGenerator", "cpu-ratio", atMost, 1.5, ""},
 }
 
-// diskGoals returns the goals for the layers between a node and its disk.
+// diskGoals returns the goals for the overhead and the accuracy of disk fault injection.
 func diskGoals() (all []goal) {
 	for _, idle := range []string{"slowfs", "passthrough"} {
 		all = append(all,

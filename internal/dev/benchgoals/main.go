@@ -24,6 +24,7 @@ type goal struct {
 	hostUnit    string // unit of the benchmark's metric for the bare host, or ""
 }
 
+// A boundKind determines how a measured value is compared with a goal's limit.
 type bound int
 
 const (
@@ -32,7 +33,7 @@ const (
 	absAtMost // the limit applies to the absolute value
 )
 
-// results holds metric values by benchmark and unit. If a benchmark ran more than once, its last run counts.
+// benchResults holds metric values by benchmark and unit. If a benchmark ran more than once, its last run counts.
 type results map[string]map[string]float64
 
 func main() {
