@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// Generated fails the test unless the named part of a page equals text. If BROWNOUT_GENERATE is set, it writes text to
-// that part instead.
+// Generated fails the test unless the generated part with the given name in a Markdown page equals text. If
+// BROWNOUT_GENERATE is set, it writes text to that part instead.
 func Generated(t *testing.T, page, name, text string) {
 	t.Helper()
 	content, err := os.ReadFile(page)
@@ -47,20 +47,20 @@ func Text(s string) string {
 	return strings.Join(parts, "`")
 }
 
-// Code returns words as a list of code spans.
+// Code formats words as comma-separated Markdown code spans.
 func Code(words ...string) string { return "`" + strings.Join(words, "`, `") + "`" }
 
-// Item returns a list item that describes a name.
+// Item returns a Markdown list item with a name and its description.
 func Item(name, description string) string {
 	return "- " + Code(name) + ": " + Text(description) + "\n"
 }
 
-// Header returns the first two lines of a table.
+// Header returns the header row of a Markdown table, and the separator line below it.
 func Header(cells ...string) string {
 	return Row(cells...) + strings.Repeat("|---", len(cells)) + "|\n"
 }
 
-// Row returns one line of a table.
+// Row returns one line of a Markdown table.
 func Row(cells ...string) string {
 	line := "|"
 	for _, cell := range cells {
@@ -69,7 +69,7 @@ func Row(cells ...string) string {
 	return line + "\n"
 }
 
-// Fenced returns a code block.
+// Fenced returns a fenced Markdown code block.
 func Fenced(language, text string) string {
 	return "```" + language + "\n" + strings.Trim(text, "\n") + "\n```\n"
 }

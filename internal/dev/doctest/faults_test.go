@@ -129,7 +129,8 @@ func TestGeneratedFixes(t *testing.T) {
 	Generated(t, faultsPage, "fixes", list)
 }
 
-// providerNeeds is what "brownout doctor" requires for each provider that is some fault's first choice.
+// providerNeeds maps each mechanism that is the preferred way to inject some fault to what it requires of the host, as
+// "brownout doctor" checks it.
 var providerNeeds = map[string]string{
 	"wire":       "eBPF and `/dev/net/tun`",
 	"ebpf":       "eBPF",

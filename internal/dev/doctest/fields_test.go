@@ -29,7 +29,7 @@ func (s *schema) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*plain)(s))
 }
 
-// fields returns the fields of all forms of s: as a mapping, a list of mappings, or mappings by name.
+// fields returns the fields that s allows, whether it describes a mapping, a list of mappings, or mappings by name.
 func (s *schema) fields() map[string]schema {
 	all := map[string]schema{}
 	if s == nil {
@@ -61,7 +61,7 @@ func (s *schema) describe() string {
 	return withValues(s.Description, words)
 }
 
-// withValues adds the allowed words to a description that does not name them all.
+// appendAllowedValues adds the list of allowed values to a description that does not already name them all.
 func withValues(description string, words []string) string {
 	if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(description, w) }) {
 		return description + "; values: " + Code(words...)
@@ -69,15 +69,15 @@ func withValues(description string, words []string) string {
 	return description
 }
 
-// fieldList describes fields as a nested list. seen maps each field that has been described to the path of its section.
-// For such a field, the list only refers to that section.
+// formatFieldList describes fields as a nested Markdown list. seen maps each field that has been described to the path
+// of its section. For such a field, the list only refers to that section.
 func fieldList(fields map[string]schema, path, indent string, seen map[string]string) (list string) {
 	var fresh []string
 	repeated := map[string][]string{}
 	for _, name := range sortedKeys(fields) {
 		id := name + fields[name].Description
 		switch {
-		case strings.Contains(name, "."): // a fault or an action, which has its own page
+		case strings.Contains(name, "."): // skip faults and actions, which have their own page
 		case seen[id] != "":
 			repeated[seen[id]] = append(repeated[seen[id]], name)
 		default:

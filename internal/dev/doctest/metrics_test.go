@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// sources describes the sources of telemetry, in the page's order.
+// telemetrySources describes the sources of telemetry, in the order of the manual's page on metrics.
 var sources = []struct{ name, about string }{
 	{run.HostSource, "The whole machine, as node `host`, twice a second."},
 	{run.CgroupSource, "A node's cgroup. A metric that the host does not provide is missing, never 0."},

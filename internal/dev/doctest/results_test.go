@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// inconclusive describes the cause behind each reason for an inconclusive run. The manual's table adds the remedy that
-// a result prints.
+// inconclusiveCauses describes the cause behind each reason for an inconclusive run. The manual's table adds the remedy
+// that a result prints.
 var inconclusive = map[run.Reason]string{
 	run.WasInterrupted:  "Ctrl-C or a signal",
 	run.ChangedByHand:   "the run was changed from the live view",

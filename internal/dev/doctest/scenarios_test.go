@@ -40,7 +40,8 @@ func loadSweep(file string) error {
 func TestScenariosInPagesAreValid(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
 	for _, page := range append(findFiles(t, docs, ".md"), repo+"README.md") {
-		if page == docs+"automate/ci.md" { // its YAML blocks are CI workflows, which the tests of cmd/brownout run
+		// This page's YAML blocks are CI workflows, which the tests of cmd/brownout run.
+		if page == docs+"automate/ci.md" {
 			continue
 		}
 		for _, m := range yamlBlock.FindAllStringSubmatch(read(t, page), -1) {
