@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Browser is the need for Chromium, Node.js and the browser driver that is installed in the directory web.
+// Browser returns the requirement for Chromium, Node.js and the browser driver that is installed in the directory web.
 func Browser(web string) Need {
 	return Need{Name: "browser", External: true, Check: func() string {
 		if _, err := exec.LookPath("chromium"); err != nil {

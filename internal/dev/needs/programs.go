@@ -18,14 +18,14 @@ var baseTools = []string{
 	"awk", "bash", "getent", "ldd", "setpriv", "sh", "sleep", "tar", "true",
 }
 
-// Needs for interpreters, with the oldest version that the examples and their libraries support.
+// Node and Python require an interpreter, in at least the oldest version that the examples and their libraries support.
 var (
 	Node   = ProgramVersion("node", "20")
 	Python = ProgramVersion("python3", "3.10")
 )
 
-// Program is the need for an executable, given by its path or by its name on the PATH. BROWNOUT_REQUIRE uses the same
-// string.
+// Program returns the requirement for an executable, given by its path or by its name on the PATH. The same string
+// names the requirement in BROWNOUT_REQUIRE.
 func Program(name string) Need {
 	return Need{Name: name, External: !slices.Contains(baseTools, name), Check: func() string {
 		if _, err := exec.LookPath(name); err != nil {
@@ -76,8 +76,8 @@ func versionNumbers(version string) []int {
 	return numbers
 }
 
-// checkName fails a test that needs a third-party program but lacks [ExternalPrefix]. The result of `make test` would
-// otherwise depend on what the host has installed.
+// checkTestName fails a test that needs a third-party program but whose name lacks [ExternalPrefix]. The result of
+// `make test` would otherwise depend on what the host has installed.
 func (n Need) checkName(tb testing.TB) {
 	tb.Helper()
 	name := tb.Name()

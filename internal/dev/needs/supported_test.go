@@ -22,7 +22,7 @@ func (r *outcomeRecorder) Skipf(string, ...any)  { r.end("skipped") }
 func (r *outcomeRecorder) Fatal(...any)          { r.end("failed") }
 func (r *outcomeRecorder) Fatalf(string, ...any) { r.end("failed") }
 
-// outcome runs test and returns "ran", "skipped" or "failed".
+// runAndRecordOutcome runs test and returns "ran", "skipped" or "failed".
 func outcome(t *testing.T, test func(testing.TB)) string {
 	r := &outcomeRecorder{TB: t, outcome: "ran"}
 	done := make(chan struct{})
