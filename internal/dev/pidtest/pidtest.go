@@ -9,22 +9,27 @@ import (
 	"time"
 )
 
-// Suites are the servers that can be scored: targets of "brownout up", then those that run without brownout.
+// Suites lists the servers on which the diagnosis can be scored. The "plain" servers run without brownout, and the
+// others are started with "brownout up".
 var Suites = []string{"etcd", "zookeeper", "redis", "plain-redis", "plain-postgres"}
 
 // Options configure [Run].
 type Options struct {
-	Brownout string // path of the binary
+	Brownout string // path of the brownout binary
 	Suites   []string
 	Seed     uint64
-	For      time.Duration // observation time of each diagnosis
+	For      time.Duration // how long each diagnosis observes the server
 	Out      io.Writer     // receives the result of each case
-	Keep     string        // directory for the diagnoses; "" for none
+	Keep     string        // directory in which to save the diagnoses; "" saves none
 }
 
 // A Score counts the cases by their outcome.
 type Score struct {
-	Faulty, Right    int // cases with a cause of slowness, and those diagnosed with the right culprit and node
-	Healthy, Accused int // cases without a cause, and those whose diagnosis still reported a problem
+	// Faulty counts the cases with a known cause of slowness. Right counts those of them in which the diagnosis named
+	// the correct cause and node.
+	Faulty, Right int
+	// Healthy counts the cases without a cause of slowness. Accused counts those of them in which the diagnosis still
+	// reported a problem.
+	Healthy, Accused int
 	Unverified       int // cases not scored, because the fault had no verified effect
 }

@@ -16,8 +16,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A plainServer describes a server that runs without brownout. Its fields are shell commands, which run in the server's
-// directory and network namespace.
+// A standaloneServer describes a server that runs without brownout. Its fields are shell commands, which run in the
+// server's directory and network namespace.
 type plainServer struct {
 	start, prepare string // prepare is repeated until it succeeds
 	lightLoad      string // a load far below the server's capacity
@@ -62,8 +62,8 @@ var plainServers = map[string]plainServer{
 // settleTime is the time between the start of a load and its diagnosis.
 const settleTime = 700 * time.Millisecond
 
-// scorePlainServer scores the diagnosis of a server under the kernel's own limits. The cases alternate between --pid
-// and --cgroup.
+// scoreStandaloneServer scores the diagnosis of a server that is slowed down by cgroup and traffic-control limits, or
+// by its load. The cases alternate between --pid and --cgroup.
 func (t *scorer) scorePlainServer(ctx context.Context, s plainServer) (err error) {
 	host, err := cgroup.Discover()
 	if err != nil {
@@ -167,8 +167,8 @@ func (t *scorer) scorePlainServer(ctx context.Context, s plainServer) (err error
 	return nil
 }
 
-// start runs a script in a cgroup. wrapper is a command prefix, such as unshare or nsenter, that sets the script's
-// namespaces.
+// startInCgroup runs a script in a cgroup. wrapper is a command prefix, such as unshare or nsenter, that sets the
+// script's namespaces.
 func (t *scorer) start(group *cgroup.Group, wrapper, script string) (pid int, err error) {
 	cmd := exec.Command("sh", "-c", "read _; exec "+wrapper+` sh -c "$0"`, script)
 	cmd.Dir = t.dir

@@ -28,7 +28,7 @@ type scorer struct {
 	dir   string
 }
 
-// Run scores the suites. It needs root.
+// Run scores the diagnosis on each of the servers in opt.Suites. It needs root.
 func Run(ctx context.Context, opt Options) (Score, error) {
 	t := &scorer{Options: opt}
 	for _, t.suite = range opt.Suites {
@@ -56,7 +56,7 @@ func Run(ctx context.Context, opt Options) (Score, error) {
 // randomBetween returns a random integer from low to high, inclusive.
 func (t *scorer) randomBetween(low, high int) int { return low + t.rand.IntN(high-low+1) }
 
-// brownout runs a command, and decodes its JSON into result unless that is nil.
+// runBrownout runs a brownout command, and decodes its JSON output into result unless result is nil.
 func (t *scorer) brownout(ctx context.Context, result any, args ...string) error {
 	if result != nil {
 		args = append(args, "-o", "json")
@@ -82,8 +82,8 @@ func (t *scorer) diagnose(ctx context.Context, args ...string) (d run.Diagnosis,
 	return d, err
 }
 
-// score counts and prints the outcome of one case. culprit is "" for a healthy server. node is a substring of the name
-// of the node that the diagnosis should blame.
+// scoreCase counts and prints the outcome of one case. culprit is the true cause of slowness, or "" for a healthy
+// server. node is a substring of the name of the node that the diagnosis should blame.
 func (t *scorer) score(name, culprit, node string, d run.Diagnosis) error {
 	b := d.Bottleneck
 	verdict := "right"
@@ -146,7 +146,8 @@ func (t *scorer) scoreCluster(ctx context.Context) (err error) {
 		{run.CulpritNetwork, leader, "net.rate from=%s to=all limit=%dkbit/s", t.randomBetween(8, 24)},
 		{run.CulpritMemory, leader, "memory.pressure on=%s limit=%dMiB", t.randomBetween(4, 16)},
 		{run.CulpritThrottling, anyNode(), "cpu.quota on=%s percent=%d%% period=1s", 1},
-		{run.CulpritMemory, leader, "memory.stall on=%s length=%ds every=3s", 2}, // last, because it can kill the node
+		// This case comes last, because it can kill the node.
+		{run.CulpritMemory, leader, "memory.stall on=%s length=%ds every=3s", 2},
 	} {
 		var fault string
 		if c.culprit != "" {
@@ -186,7 +187,7 @@ func exited(pid string) bool {
 	return err != nil
 }
 
-// heal removes the faults of a cluster, and reports whether all were verified.
+// removeFaults removes all faults of a cluster. It reports false if any fault was measured to have no effect.
 func (t *scorer) heal(ctx context.Context, cluster string) (verified bool, err error) {
 	var faults []livecluster.FaultState
 	err = t.brownout(ctx, &faults, "fault", "ls", "-c", cluster)
