@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 )
 
-// Exit codes, which match brownout's.
+// These are testgate's exit codes, which match brownout's.
 const (
 	exitPassed = 0
 	exitFailed = 1
@@ -55,7 +55,7 @@ func goCommand(args []string) *exec.Cmd {
 	return cmd
 }
 
-// goTest runs go once for each of the calls, in order, and summarizes all their output.
+// runGoTests runs the go command once for each of the calls, in order, and summarizes all their output.
 func goTest(out io.Writer, flags []string, calls []goTestCall) (summary, error) {
 	stream, w := io.Pipe()
 	defer stream.Close()

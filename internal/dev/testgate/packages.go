@@ -20,10 +20,10 @@ type testedPackage struct {
 	hasExclusive bool // a test's name has [needs.ExclusivePrefix]
 }
 
-// concurrency matches Go source that starts goroutines, or uses mutexes or atomics.
+// concurrencyPattern matches Go source that starts goroutines, or uses mutexes or atomics.
 var concurrency = regexp.MustCompile(`(?m)^\s*go \w|\.Go\(|sync\.(RW)?Mutex|"sync/atomic"`)
 
-// listTested returns the packages that match the patterns and have tests.
+// listTestedPackages returns the packages that match the patterns and have tests.
 func listTested(patterns []string) ([]testedPackage, error) {
 	list := []string{"list", "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles"}
 	out, err := goCommand(append(list, patterns...)).Output()

@@ -25,17 +25,18 @@ type goTestCall []string
 // would starve of CPU time. The tests of brokenstore fit into the time in which cmd/brownout runs its sequential tests.
 var clusterPackages = []string{"brownout/cmd/brownout", "brownout/internal/dev/brokenstore"}
 
-// probesPackage tests the probes that verify faults. Saturated CPUs distort what they measure, so the whole package
-// runs alone.
+// probesPackage tests the probes that verify faults. Saturated CPUs distort the probes' measurements, so the whole
+// package runs alone.
 const probesPackage = "brownout/faults"
 
-// schedule returns the calls that run each test of a suite once, in order.
+// scheduleTests returns the `go test` calls that together run each test of a suite once, in the order in which to make
+// them.
 func schedule(packages []testedPackage, s suite) []goTestCall {
 	// Top-level packages have the longest tests, so they start first.
 	packages = slices.SortedStableFunc(slices.Values(packages), func(a, b testedPackage) int {
 		return strings.Count(a.path, "/") - strings.Count(b.path, "/")
 	})
-	// calls returns the call for the packages that match, or none if no package does.
+	// calls returns one `go test` call for the packages that match, or nil if no package matches.
 	calls := func(match func(testedPackage) bool, flags ...string) []goTestCall {
 		args := slices.Clone(flags)
 		for _, p := range packages {
@@ -69,6 +70,6 @@ func schedule(packages []testedPackage, s suite) []goTestCall {
 	)
 }
 
-// ordinaryJobs returns the number of ordinary packages that run at once. Many of their tests mostly wait, so the number
-// exceeds the CPU count of a small host.
+// ordinaryJobs returns how many packages are tested at once, among those that need not run alone. Many of their tests
+// mostly wait, so the number exceeds the CPU count of a small host.
 func ordinaryJobs() int { return max(4, runtime.GOMAXPROCS(0)/2) }

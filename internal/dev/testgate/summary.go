@@ -18,7 +18,7 @@ type testEvent struct {
 	Elapsed float64
 }
 
-// slowSeconds is the duration from which a test is listed as slow, since the test suite has a time budget.
+// slowTestSeconds is the duration from which a test is listed as slow, since the test suite has a time budget.
 const slowSeconds = 8
 
 type testKey struct{ pkg, test string }
@@ -27,7 +27,7 @@ type testKey struct{ pkg, test string }
 type summary struct {
 	passed, skipped int
 	failures        []string // package and name of each failed test
-	broken          bool     // a package, a build or go itself failed
+	broken          bool     // a package, a build or the go command itself failed
 }
 
 // summarize reads a `go test -json` stream. It prints the full output of each failure, a line per package, and every
