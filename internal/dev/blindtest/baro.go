@@ -18,11 +18,12 @@ type series struct {
 
 type seriesKey struct{ node, source, name string }
 
-// A Rival is the baseline to beat: BARO (Pham et al., FSE 2024), the best published simple rule. It blames the metric
-// that rose most, in interquartile ranges of its baseline. Unlike the diagnosis, it is given the fault's start time.
+// A Rival implements BARO (Pham et al., FSE 2024), the best published simple rule for root cause analysis, with which
+// brownout's diagnosis is compared. BARO blames the metric that rose most, in interquartile ranges of its baseline.
+// Unlike the diagnosis, it is given the fault's start time.
 type Rival map[seriesKey]*series
 
-// NewRival reads a run's telemetry, without the testbed's own metrics.
+// NewRival reads a run's telemetry, without brownout's own metrics.
 func NewRival(fsys fs.FS) (Rival, error) {
 	r := Rival{}
 	last := map[seriesKey][2]float64{}
@@ -55,7 +56,8 @@ func (s *series) valuesIn(start, end int64) []float64 {
 	return s.v[from:max(from, to)]
 }
 
-// Names returns the culprit and node of the metric whose peak in an interval rose most over the preceding baseline.
+// Names finds the metric whose peak in an interval rose most over the preceding baseline. It returns the cause of
+// slowness that the metric suggests, and the metric's node.
 func (r Rival) Names(start, end int64) (culprit, node string) {
 	highest := 0.0
 	for _, k := range slices.SortedFunc(maps.Keys(r), func(a, b seriesKey) int {
@@ -68,7 +70,8 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 		}
 		sorted := slices.Sorted(slices.Values(before))
 		spread := sorted[len(sorted)*3/4] - sorted[len(sorted)/4]
-		// The published program divides by 1 here, but its metrics are not in units as small as ns or bytes.
+		// The published BARO code divides by 1 if the spread is 0, but its metrics are not in units as small as
+		// nanoseconds or bytes.
 		if spread == 0 {
 			spread = unitScale(k)
 		}
@@ -92,7 +95,8 @@ func unitScale(k seriesKey) float64 {
 	return 1
 }
 
-// culpritOfMetric returns the culprit that a metric's node, source and name suggest, or "" if they suggest none.
+// culpritOfMetric returns the cause of slowness that a metric's node, source and name suggest, or "" if they suggest
+// none.
 func culpritOfMetric(k seriesKey) string {
 	if k.node == "cache" {
 		return run.CulpritDownstream

@@ -11,17 +11,18 @@ import (
 type Cause struct {
 	Name    string `json:"name"`
 	Culprit string `json:"culprit"`
-	// After is a culprit that precedes the cause, as a stopped node precedes its recovery. It may be named first.
+	// After is a culprit that precedes the true one, as a stopped node precedes its recovery. The diagnosis may name it
+	// first.
 	After string `json:"after,omitempty"`
-	// Throughout is true if the store is slow from the start. Then the diagnosed bottleneck is scored instead of a
-	// slowdown.
+	// Throughout is true if the store is slow from the start. There is then no slowdown to explain, so the diagnosed
+	// bottleneck is scored instead.
 	Throughout bool `json:"throughout,omitempty"`
 }
 
 // CauseFile is the file that holds a run's [Cause]. A diagnosis cannot read it.
 const CauseFile = "cause.json"
 
-// A causeSetup generates the scenario for one cause.
+// A causeSetup describes how to generate a scenario with one cause of slowness.
 type causeSetup struct {
 	Cause
 	targets []string // the targets to which the cause applies; nil for all
@@ -167,7 +168,7 @@ var causeSetups = []causeSetup{
 }
 
 // overloadRate returns a request rate above what the target serves on two CPUs, and caps the value size. On a faster
-// host the case has no client impact.
+// host this rate does not slow down clients.
 func overloadRate(d paramSource, s *scenarioDraft) int {
 	s.value = min(s.value, 512)
 	return int(d.between(1, 1.5) * map[string]float64{kvserver: 35000, etcd: 7000, postgres: 5000}[s.target])

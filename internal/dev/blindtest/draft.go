@@ -9,17 +9,19 @@ import (
 	"time"
 )
 
-// Targets that the generator handles specially. postgres is PostgreSQL as an exec target, with a synchronous standby.
+// These are the stores that the scenario generator handles specially. postgres is PostgreSQL as an exec target, with a
+// synchronous standby.
 const (
 	kvserver = "kvserver"
 	etcd     = "etcd"
 	postgres = "postgresql"
 )
 
-// Targets are the default targets.
+// Targets are the stores on which the blind test runs by default.
 var Targets = []string{kvserver, etcd, postgres}
 
-// ExampleDir has the client program of PostgreSQL. Scenarios are parsed as if they were in this directory.
+// ExampleDir is the directory that holds the client program for PostgreSQL. Scenarios are parsed as if they were in
+// this directory.
 const ExampleDir = "docs/examples/postgresql"
 
 const postgresTarget = `  kind: exec
@@ -57,7 +59,7 @@ type scenarioDraft struct {
 	cache              bool
 	resources, network string
 
-	keys, value, reads int // value in bytes, reads in percent
+	keys, value, reads int // number of keys, value size in bytes, and share of reads in percent
 	dist               string
 	preload            bool
 	rate, clients      int
@@ -67,7 +69,7 @@ type scenarioDraft struct {
 	load, action               string
 }
 
-// source returns the scenario file.
+// toYAML returns the scenario file.
 func (s *scenarioDraft) source() []byte {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }

@@ -10,11 +10,11 @@ import (
 	"brownout/internal/run"
 )
 
-// A template generates random faults of one kind. Their intensities range from no client impact to a nearly stopped
-// node.
+// A faultTemplate generates random faults of one kind. Their intensities range from no client impact to a nearly
+// stopped node.
 type template struct {
 	kind       string
-	culprits   []string // the correct answers, the usual one first; none if the fault should have no client impact
+	culprits   []string // the correct diagnoses, the typical one first; empty if the fault should have no client impact
 	params     func(d paramSource) string
 	onlyOn     string // the only place where the fault has an effect, such as "cache"; "" for any node
 	hostWide   bool   // the fault degrades a resource of the host, so every node is a correct answer
@@ -28,14 +28,14 @@ type paramSource struct {
 	writeRate float64 // bytes per second that the clients' writes add to the log
 }
 
-// between interpolates from mild to severe by the severity, on a logarithmic scale.
+// interpolate returns a value between mild and severe according to the severity, on a logarithmic scale.
 func (d paramSource) between(mild, severe float64) float64 {
 	return mild * math.Pow(severe/mild, d.severity)
 }
 
 func (d paramSource) count(mild, severe float64) int { return int(d.between(mild, severe)) }
 
-// ms is like between for durations in milliseconds. It returns the duration in scenario syntax.
+// millis is like interpolate for durations in milliseconds. It returns the duration in scenario syntax.
 func (d paramSource) ms(mild, severe float64) string {
 	return fmt.Sprintf("%dus", d.count(mild*1000, severe*1000))
 }
@@ -46,7 +46,7 @@ func (d paramSource) percent(mild, severe float64) string {
 
 func (d paramSource) pick(choices ...string) string { return choices[d.IntN(len(choices))] }
 
-// periodic returns a generator for the parameters of a repeating pause, whose length is from mild to severe
+// periodicParams returns a generator for the parameters of a repeating pause, whose length is from mild to severe
 // milliseconds.
 func periodic(mild, severe float64) func(paramSource) string {
 	return func(d paramSource) string {
@@ -75,7 +75,7 @@ var (
 	failingDiskCulprits = []string{run.CulpritDisk, run.CulpritRefused, run.CulpritDown}
 )
 
-// templates has every kind of fault at least once.
+// faultTemplates lists how to generate each kind of fault, and which diagnoses are correct for it.
 var templates = []template{
 	{kind: "net.delay", culprits: networkCulprits, params: delayParams},
 	{kind: "net.delay", culprits: networkCulprits, onlyOn: "client", params: delayParams},
@@ -151,7 +151,8 @@ var templates = []template{
 		return fmt.Sprintf("limit: %dMiB, rate: %dMiB/s", d.count(64, 4), d.count(16, 512))
 	}},
 	{kind: "memory.oom", culprits: []string{run.CulpritDown, run.CulpritMemory}, params: fixedParams("")},
-	{kind: "memory.stall", culprits: memoryCulprits, mustBeLast: true, params: periodic(10, 300)}, // it can fail writes to files
+	// memory.stall must be last, because it can make writes to files fail.
+	{kind: "memory.stall", culprits: memoryCulprits, mustBeLast: true, params: periodic(10, 300)},
 	// Only kvserver has a real GC pause. Other targets are frozen instead.
 	{kind: "gc.pause", culprits: []string{run.CulpritGC}, params: periodic(3, 300)},
 	{kind: "gc.storm", culprits: []string{run.CulpritGC}, params: func(d paramSource) string {
@@ -166,7 +167,7 @@ var templates = []template{
 		kind: "process.crashloop", culprits: downCulprits,
 		params: func(d paramSource) string { return "every: " + d.ms(2000, 500) },
 	},
-	{kind: "clock.offset", culprits: downCulprits, params: fixedParams("add: 1h")}, // it restarts the node
+	{kind: "clock.offset", culprits: downCulprits, params: fixedParams("add: 1h")}, // this fault restarts the node
 	{kind: "clock.skew", params: fixedParams("add: 100ms")},
 	{kind: "lock.hold", culprits: locks, params: func(d paramSource) string {
 		return "add: " + d.ms(0.2, 50) + d.pick("", "", ", which: both") + d.pick("", "", ", busy: true")
@@ -188,7 +189,7 @@ var templates = []template{
 	}},
 }
 
-// templateOf returns the template that generated a fault, with the culprits that are correct for the target.
+// templateOf returns the template that generated a fault, with the diagnoses that are correct for the target.
 func templateOf(f plan.Fault, target string) (template, bool) {
 	atCache := slices.Contains([]string{f.On, f.From, f.To}, "cache")
 	i := slices.IndexFunc(templates,

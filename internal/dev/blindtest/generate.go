@@ -15,31 +15,32 @@ import (
 	"brownout/internal/target"
 )
 
-// A Trial is one run: either many faults in sequence, or one other cause.
+// A Trial is one generated run of the blind test. It has either many faults in sequence, or one other cause of
+// slowness.
 type Trial struct {
 	Target string
 	Source []byte  // the scenario file
 	Cause  *Cause  // nil for a run with faults
-	Busy   float64 // constant CPU load outside the cluster, in CPUs; 0 for none
+	Busy   float64 // constant CPU load to run outside the cluster, in CPUs; 0 for none
 }
 
 // Options configure which trials [Draw] generates.
 type Options struct {
 	Seed    uint64
-	Faults  int     // number of cases with injected faults
-	PerRun  int     // maximum number of those cases in one run
-	Pairs   float64 // share of those cases that have two faults at once
+	Faults  int     // total number of cases with injected faults
+	PerRun  int     // maximum number of fault cases in one run
+	Pairs   float64 // share of the fault cases that have two faults at once
 	Causes  int     // number of runs with a cause other than a fault
 	Targets []string
 }
 
 const (
-	minSeverity = 0.35                    // severity from which most faults of a leader have client impact
+	minSeverity = 0.35                    // severity from which most faults on a leader have client impact
 	pairOffset  = 2300 * time.Millisecond // how long each fault of a pair is active without the other
 )
 
-// Draw generates the trials. Runs alternate between the targets, and those with other causes are spread among those
-// with faults, so every prefix is a fair sample. The same options give the same trials.
+// Draw generates the runs of a blind test. Runs alternate between the targets, and the runs with other causes are
+// spread among the runs with faults, so every prefix is a fair sample. The same options give the same runs.
 func Draw(o Options) (out []Trial) {
 	r := seed.Stream(o.Seed, "blindtest")
 	faults := shuffleBag[template]{all: templates}
@@ -168,13 +169,13 @@ func drawFaults(r *rand.Rand, b *shuffleBag[template], name string, cases int, p
 	return t
 }
 
-// pairable reports whether a fault can be verified and told apart while another is active.
+// canPair reports whether a fault can be verified and diagnosed while another fault is active.
 func pairable(w template) bool {
 	return len(w.culprits) == 1 && !w.mustBeLast && !slices.Equal(w.culprits, downCulprits) && w.kind != "net.partition"
 }
 
-// drawFault returns a fault's kind, place and parameters. It prefers the leader, because a quorum masks most faults of
-// one follower.
+// generateFault returns the YAML for a random fault's kind, place and parameters. It prefers the leader, because a
+// quorum masks most faults of one follower.
 func drawFault(r *rand.Rand, s *scenarioDraft, w template) string {
 	d := paramSource{r, minSeverity + (1-minSeverity)*r.Float64(), float64((100-s.reads)*s.rate*(s.value+200)) / 100}
 	role := d.pick("leader", "leader", "leader", "follower")

@@ -33,7 +33,7 @@ func TestGeneratesValidTrialsForEveryFaultAndCause(t *testing.T) {
 		}
 	}
 	for _, k := range plan.Kinds {
-		if strings.HasPrefix(k.Name, "dns.") { // the targets of a blind test make no lookups
+		if strings.HasPrefix(k.Name, "dns.") { // the stores in a blind test make no DNS lookups
 			continue
 		}
 		if !drawn[k.Name] {

@@ -18,7 +18,7 @@ type clientStats struct {
 	ops             []history.Op // sorted by the time at which they were due
 	baseline        [][2]int64
 	baselineMetrics []map[string]float64 // the metrics of each baseline interval
-	spread          map[string]float64   // the noise of each metric, as a factor
+	spread          map[string]float64   // the variation of each metric among the baseline intervals, as a factor
 }
 
 func newClientStats(all []history.Op, baseline [][2]int64) *clientStats {
@@ -123,7 +123,7 @@ func degradation(now map[string]float64, before []map[string]float64) map[string
 	return out
 }
 
-// effect measures the client impact in an interval by comparing it with the nearby baseline intervals.
+// measureImpact measures the client impact in an interval by comparing it with the nearby baseline intervals.
 func (c *clientStats) effect(start, end int64) Effect {
 	e := Effect{Lost: map[string]float64{}}
 	i := slices.IndexFunc(c.baseline, func(s [2]int64) bool { return s[0] == start && s[1] == end })
@@ -152,9 +152,9 @@ func (c *clientStats) effect(start, end int64) Effect {
 	return e
 }
 
-// stalled reports whether the mean latency of some second of an interval exceeded [stallFactor] times that of the
-// baseline's median second. Unlike effect, it needs no other interval to compare with, and it does not use the spread,
-// which a stall itself would inflate.
+// hasStall reports whether the mean latency of some second of an interval exceeded [stallFactor] times that of the
+// baseline's median second. Unlike measureImpact, it needs no other interval to compare with. It also ignores the
+// variation among baseline intervals, which a stall itself would inflate.
 func (c *clientStats) stalled(start, end int64) bool {
 	var baselineMeans []float64
 	for _, s := range c.baseline {
@@ -182,15 +182,16 @@ func (c *clientStats) opsDueIn(start, end int64) []history.Op {
 	return c.ops[before(start):before(max(start, end))]
 }
 
-// A CauseCase is a [Cause] that had client impact.
+// A CauseCase is a [Cause] that had client impact, with its time interval and a description of the impact.
 type CauseCase struct {
 	Cause
 	Start, End int64
 	Impact     string
 }
 
-// causeCase returns the case for a cause, or nil if its client impact is too small to distinguish from noise. A short
-// run has no spread to compare with, so the limits are fixed at several times a healthy cluster's latency.
+// newCauseCase returns the case to score for a cause, or nil if its client impact is too small to distinguish from
+// noise. A short run has too few baseline intervals to estimate the noise, so the limits are fixed at several times a
+// healthy cluster's latency.
 func (c *clientStats) causeCase(cause Cause, start, end int64) *CauseCase {
 	if !cause.Throughout {
 		e := c.effect(start, end)

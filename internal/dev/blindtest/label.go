@@ -15,15 +15,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A Truth is one injected fault, as recorded in the run's events.
+// A Truth is the ground truth about one injected fault, as recorded in the run's events.
 type Truth struct {
 	Fault   string
 	Kind    string
 	Culprit string
-	Also    []string // other correct culprits
+	Also    []string // other diagnoses that also count as correct
 	Role    string   // leader, follower or cache
 	Nodes   []string // nodes that are correct to blame; for several links, their common nodes; nil for any
-	// Dose holds the fault's requested parameters.
+	// Dose holds the fault's requested parameters, such as a delay or a rate.
 	Dose     map[string]any
 	Severity string // fault intensity, as text
 	Start    int64  // in ns, like all times in this package
@@ -31,7 +31,7 @@ type Truth struct {
 	Effect   Effect // client impact while no other fault was active
 }
 
-// A Case is an interval with one or more active faults.
+// A Case is an interval with one or more active faults, on which the diagnosis is scored.
 type Case struct {
 	Dir        string
 	Start, End int64
@@ -39,11 +39,11 @@ type Case struct {
 	Effect     Effect
 }
 
-// Clean is an interval with no fault in it or shortly before it.
+// A Clean is an interval with no fault in it or shortly before it.
 type Clean struct {
 	Dir        string
 	Start, End int64
-	Effect     Effect // client impact from some other cause
+	Effect     Effect // client impact in the interval, which no injected fault has caused
 }
 
 // An Effect is the client impact in an interval.
@@ -51,10 +51,11 @@ type Effect struct {
 	Known bool // the interval was long enough to measure
 	// Felt is true if the interval had client impact.
 	Felt  bool
-	What  string             // metric that changed most, if there was impact
-	Times float64            // factor by which that metric was worse than in the nearby baseline
-	Slow  float64            // largest such factor among p50 and p99 of reads and writes, with or without impact
-	Lost  map[string]float64 // added median latency of reads and writes, in ns
+	What  string  // metric that changed most, if there was impact
+	Times float64 // factor by which that metric was worse than in the nearby baseline
+	// largest slowdown factor among p50 and p99 of reads and writes, even if too small to count
+	Slow float64
+	Lost map[string]float64 // added median latency of reads and writes, in ns
 }
 
 // Labels are the ground truth of one run.
@@ -65,9 +66,9 @@ type Labels struct {
 	Cause  *CauseCase // set for a run with a cause other than a fault, if it had client impact
 	Cases  []Case
 	Clean  []Clean
-	Spread map[string]float64 // variation of each metric over clean intervals, as a factor
-	No     []string           // excluded faults, with the reason
-	Busy   int                // number of cases and clean intervals excluded because the host was busy
+	Spread map[string]float64 // variation of each metric over the fault-free intervals, as a factor
+	No     []string           // the faults that are excluded from scoring, each with the reason
+	Busy   int                // number of intervals that are excluded from scoring because the host was busy
 }
 
 const (
@@ -77,15 +78,17 @@ const (
 	minImpactInterval = 3 * second / 2 // shortest interval in which client impact can be measured
 	minImpactFactor   = 1.3            // smallest factor of degradation that counts as client impact
 	minSigmas         = 3              // standard deviations of the baseline that a change must also exceed
-	maxSpread         = 10             // factor of degradation that counts as impact, however large the spread is
-	stallFactor       = 5              // factor on one second's mean latency that counts as a stall
-	nearbyIntervals   = 3              // number of baseline intervals on each side that an interval is compared with
-	madToStdDev       = 1.4826         // converts a median absolute deviation to a standard deviation
-	reads             = "get"
-	writes            = "put"
+	// factor of degradation that always counts as impact, however noisy the baseline is
+	maxSpread = 10
+	// a second whose mean latency is this many times the typical value counts as a stall
+	stallFactor     = 5
+	nearbyIntervals = 3      // number of baseline intervals on each side that an interval is compared with
+	madToStdDev     = 1.4826 // converts a median absolute deviation to a standard deviation
+	reads           = "get"
+	writes          = "put"
 )
 
-// Label reads a run's plan, events and history. It must be called after the diagnosis.
+// Label reads the ground truth from a run's plan, events and history. It must be called after the diagnosis.
 func Label(fsys fs.FS, dir string) (Labels, error) {
 	l := Labels{Dir: dir}
 	var p plan.Plan
@@ -162,8 +165,9 @@ func phaseStart(phases []plan.Phase, name string) int64 {
 	return 0
 }
 
-// truthsOf returns the faults that were active, sorted by start time, and the reasons for excluding some from scoring.
-// An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a Truth without a culprit.
+// injectedFaults returns the faults that were active, sorted by start time, and the reasons for excluding some from
+// scoring. An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a [Truth] without a
+// culprit.
 func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, excluded []string) {
 	leader := leaderAt(events)
 	for _, f := range p.Faults {
@@ -295,7 +299,7 @@ func roleOf(nodes []string, leader string) string {
 	return "follower"
 }
 
-// leaderAt returns a function that returns the leader at a given time.
+// leaderLookup returns a function that returns the leader at a given time.
 func leaderAt(events []run.Event) func(int64) string {
 	return func(t int64) (name string) {
 		for _, e := range events {
@@ -308,8 +312,8 @@ func leaderAt(events []run.Event) func(int64) string {
 	}
 }
 
-// cleanIntervals divides the fault-free time between start and end into intervals of cleanLength. It fits as many as
-// possible before each fault, counting back from the fault's start.
+// faultFreeIntervals divides the fault-free time between start and end into intervals of faultFreeIntervalNanos. It
+// fits as many as possible before each fault, counting back from the fault's start.
 func cleanIntervals(truths []Truth, start, end int64) (out [][2]int64) {
 	free := start
 	cut := func(until int64) {
@@ -329,8 +333,8 @@ func cleanIntervals(truths []Truth, start, end int64) (out [][2]int64) {
 	return out
 }
 
-// casesOf groups overlapping faults into cases, and measures their client impact. It drops a case that includes a Truth
-// without a culprit.
+// groupIntoCases groups overlapping faults into cases, and measures their client impact. It drops a case that includes
+// a fault that is excluded from scoring.
 func casesOf(dir string, truths []Truth, c *clientStats) (out []Case) {
 	for i := 0; i < len(truths); {
 		group := Case{Dir: dir, Start: truths[i].Start, End: truths[i].End}

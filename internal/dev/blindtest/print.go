@@ -76,7 +76,7 @@ func (s *Score) Print(out io.Writer, title string) {
 	_ = w.Flush()
 }
 
-// PrintDoses writes each fault's intensity and client impact, and the excluded faults.
+// PrintDoses writes each fault's intensity and client impact, and the faults that are excluded from scoring.
 func PrintDoses(out io.Writer, all []Labels) {
 	type dose struct {
 		Truth
@@ -126,7 +126,7 @@ func PrintDoses(out io.Writer, all []Labels) {
 	}
 }
 
-// Diagnosis returns the rival's answers as a diagnosis. The rival is asked only about cases and clean intervals, and
+// Diagnosis returns BARO's answers in the form of a diagnosis. BARO is run only on the intervals that l lists, and
 // always names a culprit.
 func (r Rival) Diagnosis(l Labels) run.Diagnosis {
 	var d run.Diagnosis

@@ -12,18 +12,19 @@ import (
 	"brownout/internal/run"
 )
 
-// Diagnose diagnoses a run from its files. With blackbox it ignores the target's own metrics and traces.
+// Diagnose is a function that diagnoses a run from its files. With blackbox it ignores the target's own metrics and
+// traces.
 type Diagnose func(fsys fs.FS, blackbox bool) (run.Diagnosis, error)
 
-// Files in a run's directory that hold the diagnoses, written before the plan is read. GlassFile holds the diagnosis
-// with all signals, and BlackFile the black-box diagnosis.
+// These files in a run's directory hold the diagnoses, which are written before the plan is read. [GlassFile] holds the
+// diagnosis with all signals. [BlackFile] holds the diagnosis without the store's own metrics and traces.
 const (
 	GlassFile = "diagnosis.json"
 	BlackFile = "diagnosis-blackbox.json"
 )
 
-// Again diagnoses recorded runs and scores the diagnoses. With a nil diagnose it prints only the faults and the rival's
-// score.
+// Again diagnoses recorded runs, and prints the scores of the diagnoses. With a nil diagnose it prints only the faults
+// and the score of the comparison method, BARO.
 func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 	var glass, black, rival Score
 	var all []Labels
@@ -53,7 +54,8 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 	return errors.Join(errs...)
 }
 
-// scoreRun diagnoses the run in dir, writes the diagnoses there, and adds the run to the three scores.
+// scoreRun diagnoses the run in dir and writes the diagnoses there. It adds the run to the scores for the diagnosis
+// with all signals, the black-box diagnosis and BARO.
 func scoreRun(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, error) {
 	fsys := os.DirFS(dir)
 	diagnoses := map[string]run.Diagnosis{}

@@ -10,15 +10,15 @@ import (
 	"brownout/internal/stats"
 )
 
-// Columns of the confusion matrix for the answers that are not culprits.
+// These are the columns of the confusion matrix for the answers that name no cause of slowness.
 const (
-	answerOther   = "other" // the rival blamed a metric that suggests no culprit
+	answerOther   = "other" // BARO blamed a metric that suggests no known cause
 	answerNone    = string(run.None)
 	answerHidden  = string(run.Hidden)
 	answerUnclear = string(run.Unclear)
 )
 
-// Rows of the confusion matrix for the cases without a culprit.
+// These are the rows of the confusion matrix for the intervals in which no cause should be found.
 const (
 	rowClean    = "clean"
 	rowNoImpact = "unfelt" // a fault without client impact
@@ -31,25 +31,28 @@ const onsetTolerance = second
 // A Score is the accuracy of the diagnoses of some runs.
 type Score struct {
 	Matrix map[string]map[string]int // confusion matrix: number of cases by ground truth (row) and answer (column)
-	Single Tally                     // all single faults with impact
-	Groups map[string]*Tally         // single faults with impact, by target
-	Causes stats.Ratio               // causes that were not injected, and stores that are slow from the start
-	Misled stats.Ratio               // single faults and other causes for which a wrong answer is stated as certain
-	Beside stats.Ratio               // single faults with impact for which another culprit was named
-	Pairs  stats.Ratio               // pairs with both faults found, where each had impact alone
-	Either stats.Ratio               // pairs with at least one fault found
-	Unfelt stats.Ratio               // faults without impact that were reported as such
-	Blamed stats.Ratio               // clean cases in which a slowdown was reported
-	Other  stats.Ratio               // fault-free intervals with client impact; a hit named a culprit
-	Onsets []float64                 // onset errors in seconds, where culprit and node are correct
-	Shares []float64                 // share of the slowdown attributed to a correct single culprit
-	Parts  []float64                 // errors of a pair's shares, against each fault's impact alone
-	Wrong  []string                  // each wrong case with its evidence
+	Single Tally                     // accuracy on all single faults with client impact
+	Groups map[string]*Tally         // accuracy on single faults with client impact, by store
+	// accuracy on causes that were not injected, including stores that are slow from the start
+	Causes stats.Ratio
+	Misled stats.Ratio // share of single faults and other causes with a wrong answer stated as certain
+	Beside stats.Ratio // share of single faults with client impact for which a wrong suspect was named
+	Pairs  stats.Ratio // share of overlapping fault pairs in which both faults were found
+	Either stats.Ratio // share of overlapping fault pairs in which at least one fault was found
+	Unfelt stats.Ratio // share of faults without client impact that were reported as such
+	Blamed stats.Ratio // share of fault-free intervals in which a slowdown was wrongly reported
+	Other  stats.Ratio // share of fault-free intervals with client impact in which a suspect was named
+	Onsets []float64   // errors of the diagnosed start time in seconds, where cause and node are correct
+	Shares []float64   // for each correct single suspect, the share of the slowdown attributed to it
+	// for each fault of a pair, the error of the share of the slowdown attributed to it
+	Parts []float64
+	Wrong []string // a description of each wrong answer, with its evidence
 
-	Levels map[float64]stats.Ratio // correct first suspects, by their confidence
+	Levels map[float64]stats.Ratio // accuracy of the first suspect, by its stated confidence
 }
 
-// A Tally counts correct answers about faults with client impact.
+// A Tally counts correct diagnoses of faults with client impact. Culprit counts those with the right type of cause, and
+// Node those that also name the right node.
 type Tally struct{ Culprit, Node stats.Ratio }
 
 // Add scores one run.
@@ -86,7 +89,8 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 	}
 }
 
-// addCause scores the bottleneck of a store that is slow from the start, and otherwise the slowdown.
+// addCause scores a run whose cause of slowness is not an injected fault. It uses the diagnosed bottleneck if the store
+// is slow from the start, and otherwise the diagnosed slowdown.
 func (s *Score) addCause(l Labels, d run.Diagnosis) {
 	c := l.Cause
 	a := answerOf(slowdownsOverlapping(d, c.Start-onsetTolerance, c.End))
@@ -164,9 +168,9 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 	}
 }
 
-// impactShares returns each fault's share of the added median latency, measured while the fault was the only active
-// one. It uses reads or writes, whichever slowed down more. It returns nil if a fault was not alone for long enough, or
-// if no latency was added.
+// impactShares returns each fault's share of the added median latency, measured while no other fault was active. It
+// uses reads or writes, whichever slowed down more. It returns nil if a fault was not alone for long enough, or if no
+// latency was added.
 func impactShares(faults []Truth) []float64 {
 	sum := map[string]float64{}
 	for _, t := range faults {
@@ -191,8 +195,8 @@ func impactShares(faults []Truth) []float64 {
 	return out
 }
 
-// countByConfidence records whether an answer was right under its confidence level, if it names a culprit with a
-// confidence.
+// countByConfidence counts an answer as right or wrong in the group for its stated confidence. It ignores answers that
+// name no cause or state no confidence.
 func (s *Score) countByConfidence(a answer, right bool) {
 	if first := a.firstSuspect(); first.Culprit == a.label && first.Confidence > 0 {
 		level := s.Levels[first.Confidence]
@@ -253,7 +257,7 @@ func slowdownsOverlapping(d run.Diagnosis, start, end int64) (out []run.SlowTime
 	return out
 }
 
-// An answer is the result of a diagnosis for one case.
+// A caseAnswer is the result of a diagnosis for one scored interval.
 type answer struct {
 	label    string        // the first suspect's culprit, or "none", "hidden" or "unclear"
 	suspects []run.Suspect // the suspects of all slowdowns that overlap the case
@@ -280,8 +284,8 @@ func answerOf(slow []run.SlowTime) answer {
 	return a
 }
 
-// certain reports whether the answer names a culprit as certain: with a confidence of at least 0.9, or without stating
-// a confidence.
+// isCertain reports whether the answer presents a cause as certain: with a confidence of at least 0.9, or without
+// stating a confidence.
 func (a answer) certain() bool {
 	s := a.firstSuspect()
 	return s.Culprit == a.label && (s.Confidence >= 0.9 || s.Confidence == 0)
