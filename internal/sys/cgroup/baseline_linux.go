@@ -36,7 +36,7 @@ func (g *Group) SetBaseline(b Baseline) error {
 	if b.Pids > 0 {
 		dir, _, err := g.Dir("pids")
 		if err == nil {
-			err = writeCgroupFile(filepath.Join(dir, "pids.max"), strconv.FormatInt(b.Pids, 10))
+			err = write(filepath.Join(dir, "pids.max"), strconv.FormatInt(b.Pids, 10))
 		}
 		if err != nil {
 			return fmt.Errorf("limit group %s to %d tasks: %w", g.name, b.Pids, err)

@@ -93,12 +93,12 @@ func (g *Group) setQuotaV1(dir string, q Quota) error {
 			continue
 		}
 		if s.Quota != nil {
-			if err := writeCgroupFile(filepath.Join(dir, "cpu.cfs_quota_us"), strconv.FormatInt(*s.Quota, 10)); err != nil {
+			if err := write(filepath.Join(dir, "cpu.cfs_quota_us"), strconv.FormatInt(*s.Quota, 10)); err != nil {
 				return err
 			}
 		}
 		if s.Period != nil {
-			if err := writeCgroupFile(filepath.Join(dir, "cpu.cfs_period_us"), strconv.FormatUint(*s.Period, 10)); err != nil {
+			if err := write(filepath.Join(dir, "cpu.cfs_period_us"), strconv.FormatUint(*s.Period, 10)); err != nil {
 				return err
 			}
 		}
@@ -177,7 +177,7 @@ func (g *Group) SetCPUShares(shares int) error {
 		file = "cpu.weight"
 		shares = min(max(shares*100/DefaultShares, 1), 10_000)
 	}
-	if err := writeCgroupFile(filepath.Join(dir, file), strconv.Itoa(shares)); err != nil {
+	if err := write(filepath.Join(dir, file), strconv.Itoa(shares)); err != nil {
 		return fmt.Errorf("set cpu shares of group %s: %w", g.name, err)
 	}
 	if got, err := readInt(filepath.Join(dir, file)); err != nil || got != int64(shares) {
@@ -217,7 +217,7 @@ func (g *Group) SetCPUBurst(burst time.Duration) error {
 	} else if err != nil {
 		return &unsupported.Error{What: "cpu burst", Why: err.Error(), Cure: "Linux 5.14 or later, or no burst"}
 	}
-	if err := writeCgroupFile(file, strconv.FormatInt(burst.Microseconds(), 10)); err != nil {
+	if err := write(file, strconv.FormatInt(burst.Microseconds(), 10)); err != nil {
 		return fmt.Errorf("set cpu burst of group %s to %v: %w", g.name, burst, err)
 	}
 	if got, err := readInt(file); err != nil || got != burst.Microseconds() {
@@ -233,7 +233,7 @@ func (g *Group) SetCPUs(list string) error {
 	if err != nil {
 		return err
 	}
-	if err := writeCgroupFile(filepath.Join(dir, "cpuset.cpus"), list); err != nil {
+	if err := write(filepath.Join(dir, "cpuset.cpus"), list); err != nil {
 		return fmt.Errorf("pin group %s to CPUs %s: %w", g.name, list, err)
 	}
 	if version == 2 { // v2 accepts any list, so verify it by reading the effective list
@@ -259,7 +259,7 @@ func (g *Group) ClearCPUs() error {
 	if version == 2 {
 		// Some kernels refuse to clear the list of a group that has processes. They do accept the parent's full list,
 		// which is written below.
-		if err = writeCgroupFile(file, "\n"); !errors.Is(err, unix.ENOSPC) {
+		if err = write(file, "\n"); !errors.Is(err, unix.ENOSPC) {
 			return g.wrapUnpinError(err)
 		}
 	}
@@ -268,7 +268,7 @@ func (g *Group) ClearCPUs() error {
 	if err != nil {
 		return g.wrapUnpinError(err)
 	}
-	return g.wrapUnpinError(writeCgroupFile(file, strings.TrimSpace(string(list))+"\n"))
+	return g.wrapUnpinError(write(file, strings.TrimSpace(string(list))+"\n"))
 }
 
 func (g *Group) wrapUnpinError(err error) error {

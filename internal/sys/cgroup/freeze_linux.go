@@ -115,7 +115,7 @@ func (f *Freezer) setFrozen(ctx context.Context, frozen bool, stopWaiting func()
 	for pause := 100 * time.Microsecond; ; pause = min(2*pause, 5*time.Millisecond) {
 		// One write is enough for v2. On v1, the write must be repeated while the state is FREEZING
 		// (Documentation/admin-guide/cgroup-v1/freezer-subsystem.rst).
-		if err := writeCgroupFile(f.controlFile, value); err != nil {
+		if err := write(f.controlFile, value); err != nil {
 			return fmt.Errorf("%s group %s: %w", verb, f.g.name, err)
 		}
 		isFrozen, err := f.Frozen()

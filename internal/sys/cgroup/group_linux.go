@@ -95,7 +95,7 @@ func (g *Group) createOrRollBack() error {
 		_ = unix.Rmdir(d.path)
 	}
 	if top != nil {
-		err = errors.Join(err, top.moveBackFromLeaf())
+		err = errors.Join(err, top.restore())
 	}
 	return err
 }
@@ -258,7 +258,7 @@ func inheritCPUs(d groupDir) error {
 				}
 				continue
 			}
-			if err := writeCgroupFile(own, strings.TrimSpace(string(b))); err != nil {
+			if err := write(own, strings.TrimSpace(string(b))); err != nil {
 				return err
 			}
 		}
@@ -272,14 +272,14 @@ func inheritCPUs(d groupDir) error {
 // therefore only creates the directory, and the controllers are chosen here.
 func (g *Group) createUnified(d groupDir) (err error) {
 	if g.v2Manager, err = cgroup2.NewManager(d.hierarchy.dir, "/"+g.name, &cgroup2.Resources{}); err != nil {
-		return explainEnableControllersError(d.hierarchy.dir, err)
+		return enableError(d.hierarchy.dir, err)
 	}
 	want := d.hierarchy.delegatedControllers()
 	if len(want) == 0 {
 		return nil
 	}
 	if err := g.v2Manager.ToggleControllers(want, cgroup2.Enable); err != nil {
-		return explainEnableControllersError(filepath.Dir(d.path), err)
+		return enableError(filepath.Dir(d.path), err)
 	}
 	got, err := g.v2Manager.Controllers()
 	if err != nil {
@@ -297,9 +297,9 @@ func (g *Group) createUnified(d groupDir) (err error) {
 	return nil
 }
 
-// explainEnableControllersError adds a remedy to an error from enabling controllers for the children of parent. The kernel returns EBUSY
+// enableError adds a remedy to an error from enabling controllers for the children of parent. The kernel returns EBUSY
 // while parent contains processes, unless parent is the host's root cgroup.
-func explainEnableControllersError(parent string, err error) error {
+func enableError(parent string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EBUSY):
 		return &unsupported.Error{
@@ -420,7 +420,7 @@ func (g *Group) V2Dir() (*os.File, error) {
 // Add moves a process into the group, in every hierarchy.
 func (g *Group) Add(pid int) error {
 	for _, d := range g.dirs {
-		if err := writeCgroupFile(filepath.Join(d.path, "cgroup.procs"), fmt.Sprint(pid)); err != nil {
+		if err := write(filepath.Join(d.path, "cgroup.procs"), fmt.Sprint(pid)); err != nil {
 			return fmt.Errorf("move process %d into group %s: %w", pid, g.name, err)
 		}
 	}
@@ -612,14 +612,14 @@ func (g *Group) unblockProcesses() {
 		for _, sub := range subtreeDirs(d.path) {
 			clearIOLimits(sub) // a process that waits for throttled I/O dies only once that I/O completes
 			if d.hierarchy.version == 2 {
-				_ = writeCgroupFile(filepath.Join(sub, "cgroup.freeze"), "0")
+				_ = write(filepath.Join(sub, "cgroup.freeze"), "0")
 				continue
 			}
 			if slices.Contains(d.hierarchy.controllers, "freezer") {
-				_ = writeCgroupFile(filepath.Join(sub, "freezer.state"), "THAWED")
+				_ = write(filepath.Join(sub, "freezer.state"), "THAWED")
 			}
 			if slices.Contains(d.hierarchy.controllers, "memory") {
-				_ = writeCgroupFile(filepath.Join(sub, "memory.oom_control"), "0") // wakes processes that wait for memory
+				_ = write(filepath.Join(sub, "memory.oom_control"), "0") // wakes processes that wait for memory
 			}
 		}
 	}
@@ -637,9 +637,9 @@ func sleepContext(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// writeCgroupFile writes a value to a cgroup file in one call. Unlike [os.WriteFile], it does not create the file,
+// write writes a value to a cgroup file in one call. Unlike [os.WriteFile], it does not create the file,
 // because that would succeed silently in a directory that is not a cgroup.
-func writeCgroupFile(file, value string) error {
+func write(file, value string) error {
 	f, err := os.OpenFile(file, os.O_WRONLY, 0)
 	if err != nil {
 		return err

@@ -58,7 +58,7 @@ func TestFailureToEnableControllersSuggestsARemedy(t *testing.T) {
 		{syscall.EOPNOTSUPP, true, "threaded"},
 		{syscall.EIO, false, "input/output error"},
 	} {
-		err := explainEnableControllersError("/sys/fs/cgroup", tt.err)
+		err := enableError("/sys/fs/cgroup", tt.err)
 		if errors.Is(err, errors.ErrUnsupported) != tt.unsupported || !strings.Contains(err.Error(), tt.cure) {
 			t.Errorf("enableError(%v) = %v, want %q", tt.err, err, tt.cure)
 		}

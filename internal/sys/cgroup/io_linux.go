@@ -49,10 +49,10 @@ func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 			}
 			words = append(words, ioMaxKeys[i]+"="+value)
 		}
-		err = writeCgroupFile(filepath.Join(dir, "io.max"), strings.Join(words, " "))
+		err = write(filepath.Join(dir, "io.max"), strings.Join(words, " "))
 	} else {
 		for i, v := range l.values() {
-			if err = writeCgroupFile(throttleFile(dir, i), fmt.Sprintf("%s %d", name, v)); err != nil { // 0 removes the limit
+			if err = write(throttleFile(dir, i), fmt.Sprintf("%s %d", name, v)); err != nil { // 0 removes the limit
 				break
 			}
 		}
@@ -73,7 +73,7 @@ func clearIOLimits(dir string) {
 		b, _ := proc.ReadFile(file)
 		for line := range strings.Lines(string(b)) {
 			if f := strings.Fields(line); len(f) > 1 {
-				_ = writeCgroupFile(file, f[0]+" "+value)
+				_ = write(file, f[0]+" "+value)
 			}
 		}
 	}

@@ -74,12 +74,12 @@ func (h *hierarchy) delegateControllers() error {
 		if err := h.moveToLeaf(); err != nil {
 			return err
 		}
-		err := writeCgroupFile(file, enable)
+		err := write(file, enable)
 		if err == nil {
 			return nil
 		}
 		if !errors.Is(err, syscall.EBUSY) || sleepContext(ctx, time.Millisecond) != nil {
-			return errors.Join(explainEnableControllersError(h.dir, err), h.moveBackFromLeaf())
+			return errors.Join(enableError(h.dir, err), h.restore())
 		}
 	}
 }
@@ -99,14 +99,14 @@ func (h *hierarchy) moveToLeaf() error {
 	}
 	leaf := filepath.Join(h.dir, Leaf)
 	if err := os.Mkdir(leaf, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-		return explainEnableControllersError(h.dir, err)
+		return enableError(h.dir, err)
 	}
 	if err := moveAllProcesses(h.dir, leaf); err != nil {
 		return errors.Join(&unsupported.Error{
 			What: "cgroup v2 controllers",
 			Why:  fmt.Sprintf("%s cannot delegate controllers while it contains processes: %v", h.dir, err),
 			Cure: "stop them, or start brownout in its own container",
-		}, h.moveBackFromLeaf())
+		}, h.restore())
 	}
 	return nil
 }
@@ -125,9 +125,9 @@ func (h *hierarchy) whyNotMovable() string {
 	return ""
 }
 
-// moveBackFromLeaf moves the processes back from [Leaf] to the top cgroup, unless a run's group still exists. The
+// restore moves the processes back from [Leaf] to the top cgroup, unless a run's group still exists. The
 // caller must hold the lock of lockTop.
-func (h *hierarchy) moveBackFromLeaf() error {
+func (h *hierarchy) restore() error {
 	leaf := filepath.Join(h.dir, Leaf)
 	if _, err := os.Stat(leaf); errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -148,7 +148,7 @@ func (h *hierarchy) moveBackFromLeaf() error {
 		return err
 	}
 	if cs := strings.Fields(string(enabled)); len(cs) > 0 {
-		if err := writeCgroupFile(file, "-"+strings.Join(cs, " -")); err != nil {
+		if err := write(file, "-"+strings.Join(cs, " -")); err != nil {
 			return fmt.Errorf("move processes back from %s: %w (%w)", leaf, errControllersInUse, err)
 		}
 	}
@@ -183,7 +183,7 @@ func moveAllProcesses(from, to string) error {
 				moveErr = errors.New("it contains a process of another PID namespace")
 				continue
 			}
-			if err := writeCgroupFile(filepath.Join(to, "cgroup.procs"), strconv.Itoa(pid)); err != nil &&
+			if err := write(filepath.Join(to, "cgroup.procs"), strconv.Itoa(pid)); err != nil &&
 				!errors.Is(err, syscall.ESRCH) {
 				moveErr = fmt.Errorf("move process %d to %s: %w", pid, to, err)
 			}
@@ -233,5 +233,5 @@ func (h *Host) Restore() error {
 	if _, err := os.Stat(filepath.Join(top.dir, Leaf)); err != nil {
 		return err
 	}
-	return top.moveBackFromLeaf()
+	return top.restore()
 }

@@ -155,7 +155,7 @@ func runContainerChecks(t *testing.T) {
 	}
 	other := filepath.Join(top.dir, "other")
 	if err := errors.Join(os.Mkdir(other, 0o755),
-		writeCgroupFile(filepath.Join(other, "cgroup.subtree_control"), "+"+top.delegatedControllers()[0])); err != nil {
+		write(filepath.Join(other, "cgroup.subtree_control"), "+"+top.delegatedControllers()[0])); err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Delete(t.Context()); err != nil {

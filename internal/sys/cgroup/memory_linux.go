@@ -108,10 +108,10 @@ func setMemoryLimitV2(dir string, bytes int64) error {
 		value = "max"
 		swap = "max"
 	}
-	if err := writeCgroupFile(filepath.Join(dir, "memory.swap.max"), swap); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := write(filepath.Join(dir, "memory.swap.max"), swap); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return writeCgroupFile(filepath.Join(dir, "memory.max"), value)
+	return write(filepath.Join(dir, "memory.max"), value)
 }
 
 // setMemoryLimitV1 sets a v1 memory limit, and keeps the group out of swap by setting its swappiness to 0. A combined
@@ -125,11 +125,11 @@ func setMemoryLimitV1(dir string, bytes int64) error {
 			return err
 		}
 	}
-	if err := writeCgroupFile(filepath.Join(dir, "memory.swappiness"), strings.TrimSpace(string(swappiness))); err != nil &&
+	if err := write(filepath.Join(dir, "memory.swappiness"), strings.TrimSpace(string(swappiness))); err != nil &&
 		!errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return writeCgroupFile(filepath.Join(dir, "memory.limit_in_bytes"), strconv.FormatInt(bytes, 10))
+	return write(filepath.Join(dir, "memory.limit_in_bytes"), strconv.FormatInt(bytes, 10))
 }
 
 // unlimitedMemoryThreshold is the value from which a v1 memory limit means no limit. v1 reports no limit as the largest
@@ -177,7 +177,7 @@ func (g *Group) SetOOMPause(on bool) error {
 	if on {
 		value = "1"
 	}
-	if err := writeCgroupFile(filepath.Join(dir, "memory.oom_control"), value); err != nil {
+	if err := write(filepath.Join(dir, "memory.oom_control"), value); err != nil {
 		return fmt.Errorf("pause group %s when it is out of memory: %w", g.name, err)
 	}
 	return nil
@@ -201,7 +201,7 @@ func (g *Group) SetMemoryHigh(bytes int64) error {
 	if bytes == NoLimit {
 		value = "max"
 	}
-	if err := writeCgroupFile(filepath.Join(dir, "memory.high"), value); err != nil {
+	if err := write(filepath.Join(dir, "memory.high"), value); err != nil {
 		return fmt.Errorf("set memory.high of group %s: %w", g.name, err)
 	}
 	return nil

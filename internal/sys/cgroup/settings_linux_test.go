@@ -31,7 +31,7 @@ func TestSettingsDistinguishesOwnLimitChangesFromExternalOnes(t *testing.T) {
 	if version == 2 {
 		file, value = "cpu.max", "max"
 	}
-	if err := writeCgroupFile(filepath.Join(dir, file), value); err != nil {
+	if err := write(filepath.Join(dir, file), value); err != nil {
 		t.Fatal(err)
 	}
 	if got, same := g.Settings("cpu"); same != now || got[file] == set[file] {
@@ -65,10 +65,10 @@ func TestThreadListOmitsThreadThatLeftV1Cgroup(t *testing.T) {
 	if tid == pid {
 		t.Skip("it has one thread")
 	}
-	if err := writeCgroupFile(filepath.Join(filepath.Dir(dir), "tasks"), strconv.Itoa(tid)); err != nil {
+	if err := write(filepath.Join(filepath.Dir(dir), "tasks"), strconv.Itoa(tid)); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = writeCgroupFile(filepath.Join(dir, "tasks"), strconv.Itoa(tid)) }()
+	defer func() { _ = write(filepath.Join(dir, "tasks"), strconv.Itoa(tid)) }()
 	if inside, _ := g.Threads("cpu"); slices.Contains(inside, tid) || !slices.Contains(inside, pid) {
 		t.Errorf("after thread %d left: %v", tid, inside)
 	}
