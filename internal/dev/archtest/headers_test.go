@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// errorVarName matches the names of variables that hold whether a call succeeded.
+// errorVarName matches the names of variables that hold a call's error or ok result.
 var errorVarName = regexp.MustCompile(`(?i)(err|errno|\bok)$`)
 
 // hasHiddenSideEffect reports whether the init statement of an if does anything other than declare variables or assign

@@ -18,7 +18,7 @@ var judgingPackages = paths(`checker internal/analysis internal/campaign/compare
 	internal/quantity internal/report/export internal/report/html internal/report/otlp internal/report/plot
 	internal/report/serve internal/report/text internal/run internal/selector internal/stats internal/workload/catalog`)
 
-// enginePackages are the live packages that execute plans.
+// enginePackages are the packages that execute a test plan on a running cluster.
 var enginePackages = paths("internal/observe internal/session internal/livecluster internal/testbed")
 
 // livePackages are the packages that need Linux and root.
@@ -86,19 +86,19 @@ var forbiddenImports = []importRule{
 
 // allowedImports lists the exceptions to forbiddenImports, each with its reason.
 var allowedImports = map[[2]string]string{
-	// The cluster's configuration uses the types of the link emulator and of slowfs directly. A node's links and mounts
-	// are created from them, and duplicate types would have to be kept in sync by hand.
+	// The cluster's configuration uses the types of the link emulator and of the FUSE file system directly. A node's
+	// links and mounts are created from them, and duplicate types would have to be kept in sync by hand.
 	{"cluster", "internal/wire"}:    "types of links",
 	{"cluster", "internal/faultfs"}: "types of mounts",
-	// scenariotest is called by other modules' tests. Like a command, it may use both the live and the judging
-	// packages.
+	// scenariotest is called by other modules' tests. Like a command, it may use both the packages that run a cluster
+	// and those that analyse the run.
 	{"scenarios/scenariotest", "internal/analysis/judge"}: "it returns verdicts",
 	{"scenarios/scenariotest", "internal/report/text"}:    "it prints them",
 	{"internal/run", "internal/escape/secret"}:            "its files are masked as they are written",
 	{"internal/plan", "internal/selector"}:                "selectors are validated against its list of nodes",
 	{"internal/plan", "internal/nearest"}:                 "through selector, for its hints",
 	{"internal/plan", "internal/quantity"}:                "a load entry prints its rate and sizes",
-	// The target, its clients and the judge must all compute a key's shard in the same way.
+	// The store under test, its clients and the analysis must all compute a key's shard in the same way.
 	{"internal/analysis/judge", "kvserver/slots"}:   "arithmetic",
 	{"internal/campaign/compare", "kvserver/slots"}: "through the judge, which counts late operations",
 	{"internal/report/html", "kvserver/slots"}:      "through the judge",
@@ -107,7 +107,7 @@ var allowedImports = map[[2]string]string{
 	{"internal/analysis", "kvserver/stages/stagefile"}:         "a file format",
 	{"internal/report", "kvserver/stages/stagefile"}:           "a file format",
 	{"internal/campaign/compare", "kvserver/stages/stagefile"}: "through the judge",
-	// A fault's probe uses the kvserver client, and clients are part of the load generator.
+	// The probe that verifies a fault uses the kvserver client, and clients are part of the load generator.
 	{"faults", "checker"}: "the load generator checks operations as they return",
 }
 
@@ -253,7 +253,6 @@ func TestDependenciesAreImportedOnlyByTheirOwners(t *testing.T) {
 	}
 }
 
-// TestImportPathMatching tests how rules match import paths.
 func TestImportPathMatching(t *testing.T) {
 	for _, tt := range []struct {
 		path  string

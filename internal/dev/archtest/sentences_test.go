@@ -50,8 +50,8 @@ func isMessage(e ast.Expr, hasEvents bool) bool {
 	})
 }
 
-// isWording reports whether a search pattern depends on how a message is worded. A pattern built from another field
-// does not, even with punctuation around it, and neither does a line break.
+// dependsOnWording reports whether a search pattern depends on how a message is worded. That is not the case for a line
+// break, or for a pattern built from another field, even with punctuation around it.
 func isWording(pattern ast.Expr) bool {
 	hasWords := containsNode(pattern, func(n ast.Node) bool {
 		literal, ok := n.(*ast.BasicLit)

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// skipsOnAnyError returns the places in a test file that skip because some error is not nil,
-// or that pass an error to Skip. Both hide a bug behind a missing capability.
+// findSkipsOnAnyError returns the places in a test file that skip because some error is not nil, or that pass an error
+// to Skip. Both make a bug look like a missing capability of the host.
 func skipsOnAnyError(name string, src []byte) (places []string) {
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, name, src, parser.SkipObjectResolution)

@@ -18,7 +18,7 @@ import (
 // seededRandNames are the names in math/rand and math/rand/v2 that do not use the global random source.
 var seededRandNames = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "NewSource", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
 
-// sleepingPackage is the only package that may call time.Sleep. It is slow on purpose.
+// sleepingPackage is the only package that may call time.Sleep, because it is a test store that is slow on purpose.
 const sleepingPackage = "internal/dev/brokenstore"
 
 // isKernelFile reports whether name has the suffix required of a file that uses kernel interfaces.
@@ -61,7 +61,7 @@ func checkSource(name string, src []byte) []string {
 			report(imp.Pos(), "imports porcupine outside porcupine.go")
 		}
 	}
-	// false for package run itself
+	// importsRun is false in package run itself, which may therefore treat an event's data as a map.
 	importsRun := slices.Contains(slices.Collect(maps.Values(imports)), module+"/internal/run")
 	ast.Inspect(f, func(n ast.Node) bool {
 		if node := untypedEventData(n); node != nil && importsRun {
@@ -106,7 +106,7 @@ func checkSource(name string, src []byte) []string {
 // nonEventVars are the names of variables that have a Data field but are not events.
 var nonEventVars = []string{"op", "req", "rep", "row", "frame"}
 
-// untypedEventData returns the part of n that treats an event's data as a map: e.Data["x"], e.Data passed to a
+// findUntypedEventData returns the part of n that treats an event's data as a map: e.Data["x"], e.Data passed to a
 // function, or Data: map[string]any{}. It returns nil if there is none.
 func untypedEventData(n ast.Node) ast.Node {
 	data := func(x ast.Expr) bool {
