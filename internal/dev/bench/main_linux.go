@@ -32,7 +32,7 @@ import (
 const (
 	numKeys   = 10_000
 	valueSize = 256
-	maxConns  = 16 // connections per load, unless each client has its own
+	maxConns  = 16 // connections that the clients share, unless each client has its own
 )
 
 func main() {
@@ -57,8 +57,8 @@ type benchCase struct {
 	read          bool
 	clients       int
 	connPerClient bool               // true if each client has its own connection
-	minSpeedup    map[string]float64 // by system: the goal for brownout's throughput, as a multiple of that system's
-	p99Reference  string             // name of a system whose p99 latency brownout must not exceed, or ""
+	minSpeedup    map[string]float64 // goals for kvserver's throughput, as a multiple of each named system's
+	p99Reference  string             // name of a system whose p99 latency kvserver must not exceed, or ""
 }
 
 var benchCases = []benchCase{
@@ -173,20 +173,20 @@ func bench(ctx context.Context) (err error) {
 	return m.report()
 }
 
-// A meter loads the systems and collects the measurements.
+// A benchRunner puts load on the systems and collects the measurements.
 type meter struct {
 	systems          []system
 	dir              string
 	warmup, duration time.Duration
 
-	samples        map[string][]sample // samples by the key of their case and system
+	samples        map[string][]sample // the samples of all rounds, by benchCase.sampleKey
 	fsyncLatencies []time.Duration     // median fdatasync latencies, measured between the loads
 	externalCPU    []float64           // for each load, the share of CPU time that other processes used
 	repeated       int                 // number of attempts that were repeated because the disk stalled
 	disturbed      int                 // number of measurements kept although the disk stalled in every attempt
 }
 
-// Limits for repeating a measurement during which the disk stalled.
+// These constants control when a measurement is repeated because the disk stalled.
 const (
 	maxAttempts    = 4
 	maxFsyncSpread = 4 // largest allowed ratio of the slowest to the fastest fdatasync latency
@@ -292,7 +292,7 @@ func cpuOf(s system) (all time.Duration) {
 	return all
 }
 
-// report prints the table, and whether the goals were reached.
+// report prints the table of results, and whether the goals were reached.
 func (m *meter) report() error {
 	systems := m.systems
 	got := m.samples
@@ -359,7 +359,7 @@ func (m *meter) report() error {
 	return nil
 }
 
-// verdict returns the word for a goal that was reached or missed, and counts a miss in *missed.
+// goalStatus returns "reached" or "MISSED" for a goal, and counts a miss in *missed.
 func verdict(ok bool, missed *int) string {
 	if ok {
 		return "reached"

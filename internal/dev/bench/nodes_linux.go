@@ -20,8 +20,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A network is one switch with namespaces for the nodes, and one for the clients.
-// Every system's nodes share the nodes' namespaces, with ports of their own.
+// A network is one switch with a network namespace for each node, and one for the clients. The compared systems share
+// the node namespaces, and use different ports.
 type network struct {
 	sw     *cluster.Switch
 	nodes  []*os.File
@@ -116,7 +116,7 @@ func (n *network) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return netns.Dial(ctx, n.client, "tcp", addr)
 }
 
-// eventually calls try until it succeeds, for at most 30 seconds.
+// retryUntilSuccess calls try until it succeeds, for at most 30 seconds.
 func eventually(ctx context.Context, what string, try func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()

@@ -65,7 +65,7 @@ func (s *respSystem) load(ctx context.Context, p benchCase, warm, d time.Duratio
 	return kvload.Run(spec)
 }
 
-// fill sets all keys.
+// preloadKeys writes a value to every key of the benchmark.
 func (s *respSystem) fill(ctx context.Context) error {
 	addr, err := s.leader(ctx)
 	if err != nil {
@@ -181,7 +181,7 @@ func startRedis(ctx context.Context, n *network, dir string) (system, error) {
 	return s, s.fill(ctx)
 }
 
-// etcd is an etcd cluster, which is loaded through etcd's own client library.
+// An etcdSystem is an etcd cluster, which receives its load through etcd's own client library.
 type etcd struct {
 	n     *network
 	procs []int
@@ -241,7 +241,7 @@ func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 	})
 }
 
-// clients connects n clients to the leader.
+// connectToLeader returns n clients that are connected to the leader.
 func (e *etcd) clients(ctx context.Context, n int) (all []*clientv3.Client, err error) {
 	at := ""
 	for _, a := range e.addrs {
