@@ -17,11 +17,11 @@ const repo = "../../.."
 // An example is one command on one scenario, and its expected verdict.
 type example struct {
 	file     string      // path below docs, or the name of a built-in scenario
-	variant  string      // distinguishes the rows of one file
-	software string      // the software whose version varies, as .ci/test-examples names it
-	command  string      // default: run
+	variant  string      // distinguishes several examples that use the same file
+	software string      // the store or runtime that the example needs, as .ci/test-examples names it
+	command  string      // the brownout command; the default is "run"
 	flags    []string    // more arguments of the command
-	want     run.Verdict // default: pass. Commands other than run are judged by this verdict's exit code.
+	want     run.Verdict // the expected verdict, pass by default; commands other than run must return its exit code
 	reason   run.Reason  // expected reason, if the verdict is not a pass
 }
 
@@ -29,7 +29,8 @@ type example struct {
 const kvserver = "kvserver"
 
 var (
-	// These time budgets suffice to show that a command works on the example. They are too small to find a rare bug.
+	// These flags set time budgets that suffice to show that a command works on an example. They are too small to find
+	// a rare bug.
 	searchBudget = []string{"--for", "10s", "--jobs", "1", "--seed", "1", "--shrink", "0"}
 	whatifBudget = []string{"--for", "15s"}
 )
@@ -147,7 +148,7 @@ func TestEveryExampleFileIsInTheTable(t *testing.T) {
 	}
 }
 
-// A row whose software the script never installs would be skipped on every source.
+// An example whose software .ci/test-examples never installs would always be skipped.
 func TestEveryExampleHasItsSoftwareAndScenario(t *testing.T) {
 	script, err := os.ReadFile(repo + "/.ci/test-examples")
 	if err != nil {

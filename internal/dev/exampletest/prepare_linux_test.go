@@ -14,8 +14,8 @@ import (
 	"brownout/scenarios"
 )
 
-// prepare copies an example's directory, and does what its page asks of the user before the run. It returns the
-// scenario to pass to brownout.
+// prepareExample copies an example's directory, and performs the steps that the manual asks of the user before the run.
+// It returns the scenario to pass to brownout.
 func prepare(t *testing.T, e example, b build) string {
 	if e.isBuiltin() {
 		return e.file
@@ -45,7 +45,8 @@ func buildStore(t *testing.T, dir string) {
 	}
 }
 
-// saveEtcdImage replaces "docker save": it packs the build's etcd into an image with the name that compose.yaml uses.
+// saveEtcdImage does the work of "docker save": it packs the installed etcd into an image with the name that
+// compose.yaml uses.
 func saveEtcdImage(t *testing.T, b build, dir string) {
 	binary := filepath.Join(b.dir, "etcd")
 	if b.source == builtFromSource {
@@ -63,7 +64,8 @@ func saveEtcdImage(t *testing.T, b build, dir string) {
 	writeFile(t, filepath.Join(dir, "images.tar"), imagetest.Save(image))
 }
 
-// shrinkSweep returns a sweep that extends file, and runs only the middle value of each factor, once.
+// shrinkSweep writes a smaller version of the parameter sweep in file, and returns its path. That version runs only the
+// middle value of each parameter, once.
 func shrinkSweep(t *testing.T, file string) string {
 	sweep, err := scenarios.LoadSweep(file, nil)
 	if err != nil {
@@ -74,7 +76,8 @@ func shrinkSweep(t *testing.T, file string) string {
 	for _, factor := range sweep.Factors {
 		middle := len(factor.Levels) / 2
 		levels := factor.Levels[middle : middle+1]
-		if factor.Path == "workload.load.rate" { // a ramp or a boundary needs two loads
+		// a sweep that ramps up the load or looks for its limit needs two rates
+		if factor.Path == "workload.load.rate" {
 			levels = factor.Levels[:2]
 		}
 		list, _ := json.Marshal(levels) // strings always encode

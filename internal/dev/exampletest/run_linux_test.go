@@ -24,7 +24,7 @@ import (
 const (
 	commandTimeout  = 6 * time.Minute
 	cleanupTimeout  = time.Minute // time that brownout gets to clean up after an interrupt
-	exitUnsupported = 5           // the host or the store's version cannot run the scenario
+	exitUnsupported = 5           // brownout's exit code if the host or the store's version cannot run the scenario
 )
 
 func TestExamples(t *testing.T) {
@@ -47,7 +47,7 @@ func TestExamples(t *testing.T) {
 		for _, e := range examples {
 			i := slices.IndexFunc(builds, func(b build) bool { return b.source == source && b.software == e.software })
 			if i < 0 && (source == builtFromSource || e.software == kvserver) {
-				continue // no such build is expected
+				continue // this source is not expected to provide this software
 			}
 			t.Run(source+"/"+e.name(), func(t *testing.T) {
 				selected++
@@ -109,11 +109,11 @@ func runExample(t *testing.T, e example, b build) {
 	}
 }
 
-// checkSearch verifies that a search which found nothing has tested something.
+// checkSearchReport verifies that a crashtest or a hunt that found no bug has tested at least one case.
 func checkSearch(t *testing.T, reportFile, output string) {
 	var report struct {
-		Points int `json:"points_tested"` // set by a crashtest
-		Plans  int `json:"plans"`         // set by a hunt
+		Points int `json:"points_tested"` // number of crash points that a crashtest tested
+		Plans  int `json:"plans"`         // number of random fault plans that a hunt tested
 	}
 	if err := json.Unmarshal(readFile(t, reportFile), &report); err != nil {
 		t.Fatal(err)
@@ -130,7 +130,7 @@ func checkRun(t *testing.T, e example, b build, out, output string) {
 	}
 	reason := result.Reason
 	if len(result.Durability.Lost) > 0 {
-		reason = run.WriteLost // the result names linearizability instead, if a read saw the loss
+		reason = run.WriteLost // The result's own reason is a linearizability violation if a read saw the lost write.
 	}
 	if want := cmp.Or(e.reason, run.Held); reason != want {
 		t.Errorf("reason %s, want %s:\n%s", reason, want, output)
@@ -140,7 +140,8 @@ func checkRun(t *testing.T, e example, b build, out, output string) {
 	}
 }
 
-// inRepo returns an absolute path, so that the commands which brownout prints work in any directory.
+// absRepoPath returns the absolute path of a file in the repository, so that the commands which brownout prints work in
+// any directory.
 func inRepo(t *testing.T, elements ...string) string {
 	path, err := filepath.Abs(filepath.Join(repo, filepath.Join(elements...)))
 	if err != nil {
@@ -157,7 +158,7 @@ func isExec(t *testing.T, scenario string) bool {
 	return s.Target.Kind == "exec"
 }
 
-// brownout runs bin/brownout on a build, and returns its stdout and stderr together.
+// runBrownout runs bin/brownout with the installed software b, and returns its stdout and stderr together.
 func brownout(t *testing.T, b build, args []string) (output string, code int) {
 	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
 	defer cancel()
@@ -172,7 +173,8 @@ func brownout(t *testing.T, b build, args []string) (output string, code int) {
 	return strings.TrimSpace(string(out)), cmd.ProcessState.ExitCode()
 }
 
-// checkProgram verifies that the nodes ran the build's program, and not Debian's program of the same name.
+// checkProgram verifies that the nodes ran the program from the installation b, and not Debian's program of the same
+// name.
 func checkProgram(t *testing.T, runDir string, b build, name string) {
 	manifest, err := run.ReadManifest(run.FS(runDir))
 	if err != nil {
@@ -180,7 +182,7 @@ func checkProgram(t *testing.T, runDir string, b build, name string) {
 	}
 	file := filepath.Join(b.dir, name)
 	if _, err := os.Stat(file); os.IsNotExist(err) {
-		return // the example has its own server, and the build only runs the client
+		return // the example has its own server, and the installed software only runs the client
 	}
 	if want := fmt.Sprintf("%x", sha256.Sum256(readFile(t, file))); manifest.Binaries[name] != want {
 		t.Errorf("the nodes ran another %s than %s", name, file)

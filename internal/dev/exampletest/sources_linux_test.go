@@ -6,17 +6,18 @@ import (
 	"testing"
 )
 
-// The sources from which software is installed.
+// These are the sources from which software is installed.
 const (
 	debian          = "debian"
 	condaForge      = "conda-forge"
 	builtFromSource = "built" // kvserver, and the stores that `brownout target build` builds
 )
 
-// installedEnv names the file in which .ci/test-examples lists what it installed, one build on each line.
+// installedListEnv is the environment variable that names the file in which .ci/test-examples lists what it installed,
+// one installation on each line.
 const installedEnv = "BROWNOUT_EXAMPLES"
 
-// A build is one version of some software, from one source.
+// An installation is one version of some software, from one source.
 type build struct {
 	source, software, version string
 	dir                       string // directory that holds the programs
@@ -37,7 +38,7 @@ func readBuilds(t *testing.T, file string) (builds []build) {
 	return builds
 }
 
-// environ returns an environment in which brownout finds this build before any other.
+// environ returns an environment in which brownout finds this installation's programs before any others.
 func (b build) environ() []string {
 	return append(os.Environ(), "PATH="+b.dir+":/usr/sbin:/usr/bin:/sbin:/bin", "BROWNOUT_TARGETS="+b.dir)
 }
