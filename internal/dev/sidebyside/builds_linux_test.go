@@ -21,10 +21,10 @@ const (
 
 var postgres = needs.File("/usr/lib/postgresql/15/bin/postgres")
 
-// A build is a brownout binary.
+// A build is one of the two brownout binaries that are compared.
 type build struct{ name, path string }
 
-// builds returns the two binaries to compare.
+// prepareBuilds returns the two binaries to compare, and compiles them if necessary.
 func builds(b *testing.B) (baseline, current build) {
 	b.Helper()
 	require(b, needs.Root)
@@ -76,7 +76,8 @@ func mustRun(b *testing.B, dir, program string, args ...string) {
 	}
 }
 
-// require is like [needs.Host], but also prints why it skips. go test prints that for a benchmark only with -v.
+// requireOrSkip is like [needs.Host], but also prints why it skips. For a benchmark, go test prints the reason only
+// with -v.
 func require(b *testing.B, all ...needs.Need) {
 	b.Helper()
 	for _, n := range all {
@@ -87,7 +88,7 @@ func require(b *testing.B, all ...needs.Need) {
 	needs.Host(b, all...)
 }
 
-// duration returns the length of one search or load: BROWNOUT_BENCH_FOR if it is set, and otherwise fallback.
+// benchDuration returns the length of one search or load: BROWNOUT_BENCH_FOR if it is set, and otherwise fallback.
 func duration(b *testing.B, fallback time.Duration) time.Duration {
 	b.Helper()
 	d, err := time.ParseDuration(cmp.Or(os.Getenv("BROWNOUT_BENCH_FOR"), fallback.String()))
@@ -97,7 +98,7 @@ func duration(b *testing.B, fallback time.Duration) time.Duration {
 	return d
 }
 
-// newOut returns an unused path for --out.
+// newOutputDir returns an unused path for --out.
 func (x build) newOut(b *testing.B) string {
 	b.Helper()
 	parent := filepath.Join(cmp.Or(os.Getenv("BROWNOUT_BENCH_OUT"), b.TempDir()), b.Name())
@@ -107,11 +108,11 @@ func (x build) newOut(b *testing.B) string {
 	return filepath.Join(parent, fmt.Sprint(x.name, "-", time.Now().UnixMilli()))
 }
 
-// A cost is the wall and CPU time of a process, including the descendants that it waited for.
+// A processTimes is the wall and CPU time of a process, including the descendants that it waited for.
 type cost struct{ wall, cpu time.Duration }
 
-// invoke runs a command and decodes a file of its output directory into report. It ignores the exit code, which is also
-// nonzero for findings and inconclusive runs.
+// runAndReadReport runs a brownout command and decodes a file of its output directory into report. It ignores the exit
+// code, which is also nonzero for findings and inconclusive runs.
 func (x build) invoke(b *testing.B, args []string, out, file string, report any) cost {
 	b.Helper()
 	cmd := exec.CommandContext(b.Context(), x.path, args...)

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// BenchmarkTestbedCPU compares the CPU time that the testbed uses during the load of an ordinary run, as each build
+// BenchmarkTestbedCPU compares the CPU time that brownout itself uses during the load of an ordinary run, as each build
 // records it. The metric process-ratio does not depend on that accounting: it covers the whole command, including the
 // nodes.
 func BenchmarkTestbedCPU(b *testing.B) {

@@ -10,13 +10,13 @@ import (
 	"brownout/kvserver"
 )
 
-// crashBugs are the planted bugs that need no other fault than a crash.
+// crashBugs are those of kvserver's deliberately planted bugs that a crash alone can expose.
 var crashBugs = []string{
 	"short-snapshot", "double-apply", "snapshot-names", "vote-not-stored", "ack-before-fsync", "snapshot-off-by-one",
 }
 
 // BenchmarkPlantedBugs searches for each of kvserver's planted bugs with both builds, and searches the correct kvserver
-// with the current one. A bug is lost if only the baseline finds it.
+// with the current build. The metric "lost" counts the bugs that only the baseline build finds.
 func BenchmarkPlantedBugs(b *testing.B) {
 	if !strings.Contains(flag.Lookup("test.bench").Value.String(), "Planted") {
 		fmt.Println("skipped BenchmarkPlantedBugs: takes an hour or more; run make bench BENCH=PlantedBugs")

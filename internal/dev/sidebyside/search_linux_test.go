@@ -28,8 +28,8 @@ type searchReport struct {
 	Stopped string                   `json:"stopped"`
 }
 
-// search runs a crashtest or a hunt; a limit of 0 is the command's default. It resumes a search that gives up early,
-// as the baseline does while it learns a store's recovery time.
+// runSearch runs the crashtest or hunt command for the given time; a limit of 0 selects the command's default. It
+// resumes a search that gives up early, as the baseline build does while it learns a store's recovery time.
 func (x build) search(b *testing.B, limit time.Duration, args ...string) (s searchReport) {
 	b.Helper()
 	const attempts = 3
@@ -52,8 +52,8 @@ func (x build) search(b *testing.B, limit time.Duration, args ...string) (s sear
 	return s
 }
 
-// reportTrials reports a search's cost per trial. unit names the kind of trial in the metrics. Runs overlap, so the
-// times of the parts add up to more than the wall time.
+// reportCostPerTrial reports a search's time per tested crash point or fault plan. unit is "point", "plan" or "trial",
+// for the names of the metrics. Runs overlap, so the times of the search's stages add up to more than the wall time.
 func (s searchReport) reportTrials(b *testing.B, trials int, unit string) {
 	b.ReportMetric(s.wall.Seconds(), "wall-s")
 	b.ReportMetric(float64(len(s.Found)+len(s.Stuck)), "findings")
@@ -80,12 +80,13 @@ func BenchmarkCrashPoints(b *testing.B) {
 		for b.Loop() {
 			was := baseline.search(b, limit, args...)
 			now := current.search(b, limit, args...)
-			// A search with time to spare repeats points. If the repeats exceed 10 %, time one complete search instead.
+			// A search with time to spare tests crash points again. If those repeats exceed 10 %, time one complete
+			// search instead.
 			if repeats := now.Tested - now.Coverage.Tried; repeats > now.Coverage.Tried/10 {
 				now = current.search(b, 0, args...)
 			}
-			// Cap the baseline's time at the limit. A control run can overrun the limit by a minute, but a long search
-			// pays for that only once.
+			// Cap the baseline build's time at the limit. A control run can overrun the limit by a minute, but a long
+			// search pays for that only once.
 			before := perMinute(was.Coverage.Tried, min(was.wall, limit))
 			c := now.Coverage
 			reportComparison(b, "points/min", "ratio", before, perMinute(c.Tried, now.wall))
@@ -111,7 +112,8 @@ func BenchmarkCrashPoints(b *testing.B) {
 	b.Run("etcd", func(b *testing.B) { measure(b, etcdFlags(b, current)...) })
 }
 
-// BenchmarkHuntPlans compares the plans that a hunt on three etcd nodes judges in a minute of wall time.
+// BenchmarkHuntPlans compares how many random fault plans the hunt command tests on three etcd nodes in a minute of
+// wall time.
 func BenchmarkHuntPlans(b *testing.B) {
 	baseline, current := builds(b)
 	limit := duration(b, time.Minute)
@@ -127,7 +129,8 @@ func BenchmarkHuntPlans(b *testing.B) {
 	}
 }
 
-// etcdFlags builds one version of etcd for both builds, and returns the flags for three nodes of it.
+// etcdFlags compiles one version of etcd for both brownout builds to use, and returns the flags for a cluster of three
+// nodes.
 func etcdFlags(b *testing.B, x build) []string {
 	b.Helper()
 	const version = "3.7.4"
