@@ -1,5 +1,6 @@
-// Command defences runs each of kvserver's defences, and etcd, against each fault, and prints the results as a Markdown
-// table. kvserver/MEASUREMENTS.md has the method. It needs root.
+// Command defences measures how well kvserver withstands slow disks, CPUs and links with each of its defensive
+// settings, such as load shedding, and how well etcd does. It prints the results as a Markdown table.
+// kvserver/MEASUREMENTS.md has the method. It needs root.
 package main
 
 import (
@@ -18,7 +19,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A variant is a row or a column of the table.
+// A variant is a fault (a row of the table) or a store configuration (a column). override is its YAML fragment.
 type variant struct{ name, set string }
 
 var stores = []variant{
@@ -41,8 +42,8 @@ var faults = []variant{
 
 const (
 	step           = 100 * time.Millisecond
-	recoverySteps  = 5  // number of consecutive steps over which the throughput must have recovered
-	reportFromStep = 20 // number of steps after the injection from which the throughput is reported
+	recoverySteps  = 5  // number of consecutive time buckets over which the throughput must have recovered
+	reportFromStep = 20 // number of time buckets after the injection from which the throughput is reported
 )
 
 func main() {
@@ -84,6 +85,7 @@ func main() {
 	}
 }
 
+// selectVariants returns the variants with the given comma-separated names, or all if names is empty.
 func choose(all []variant, names string) (chosen []variant) {
 	if names == "" {
 		return all
@@ -98,7 +100,8 @@ func choose(all []variant, names string) (chosen []variant) {
 	return chosen
 }
 
-// measure runs one cell. A run without a verified fault has no metrics, and a violation is an error.
+// measureCell runs brownout with the given overrides, and returns the text of one table cell. A run whose fault was not
+// verified has no metrics, and a violation is an error.
 func measure(binary, dir string, sets ...string) (string, error) {
 	cmd := exec.Command(binary, "run", "steady", "--no-stacks", "--out", dir)
 	for _, set := range sets {
@@ -126,8 +129,8 @@ func measure(binary, dir string, sets ...string) (string, error) {
 	return summarize(completed, baseline.Ops["all"].Rate*step.Seconds(), r.LeaderChanges), err
 }
 
-// summarize formats one cell of the table. completed holds the number of successful operations in each step of the
-// fault, and baseline is that number for one step of the baseline.
+// formatCell formats one cell of the table. completed holds the number of successful operations in each time bucket
+// during the fault, and baseline is that number for one bucket of the baseline.
 func summarize(completed []float64, baseline float64, leaderChanges int) string {
 	share := func(steps []float64) (sum float64) {
 		for _, n := range steps {
@@ -137,8 +140,8 @@ func summarize(completed []float64, baseline float64, leaderChanges int) string 
 	}
 	recoveryTime := "never"
 	for i := 0; i+recoverySteps <= len(completed); i++ {
-		// The first step must reach the threshold too, so that a burst of backlogged operations does not hide an outage
-		// before it.
+		// The first time bucket must reach the threshold too, so that a burst of backlogged operations does not hide an
+		// outage before it.
 		if share(completed[i:i+1]) >= 0.9 && share(completed[i:i+recoverySteps]) >= 0.9 && share(completed[i:]) >= 0.8 {
 			recoveryTime = fmt.Sprintf("%.1f s", (time.Duration(i) * step).Seconds())
 			break
