@@ -15,18 +15,18 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A job simulates a job on a GitHub Actions runner, which runs as an ordinary user.
+// A fakeJob simulates a job on a GitHub Actions runner, which runs as an ordinary user.
 type job struct {
 	*host
-	action  string            // directory of the action
-	context map[string]string // values of expressions, such as runner.arch
+	action  string            // directory that holds the GitHub action's files
+	context map[string]string // values of the ${{ }} expressions, such as runner.arch
 
 	uploaded  []string // names of the workflow run's artifacts
 	cacheKeys []string // keys that the action saved
 }
 
-// newJob prepares a job that uses the action owner/brownout@ref. An HTTP server for the directory server takes the
-// place of GitHub.
+// newFakeJob prepares a job that uses the action owner/brownout@ref. A local HTTP server takes the place of GitHub, and
+// serves the files in serverDir.
 func newJob(t *testing.T, ref, server string) *job {
 	j := &job{host: newHost(t), action: "_actions/owner/brownout/" + ref}
 	j.context = map[string]string{"runner.arch": "X64", "strategy.job-index": "0", "strategy.job-total": "1"}
@@ -70,6 +70,7 @@ func (j *job) conditionHolds(condition string, failed bool) bool {
 	return true
 }
 
+// An actionStep is one step of action.yml.
 type step struct {
 	ID, If, Run, Uses string
 	Env, With         map[string]string

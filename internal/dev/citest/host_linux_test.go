@@ -58,7 +58,7 @@ const fakeSudo = `
 AS_ROOT=yes exec "$@"
 `
 
-// A host simulates a machine in a directory, with an ordinary user's home and with fake programs in usr/local/bin.
+// A fakeHost simulates a machine in a directory, with an ordinary user's home and with fake programs in usr/local/bin.
 type host struct {
 	t   *testing.T
 	dir string
@@ -111,7 +111,7 @@ func (h *host) installGo(dir, version string) {
 	h.write(dir+"/go", "#!/bin/sh\nversion="+version+fakeGo)
 }
 
-// clone copies the repository's build files to dir.
+// copyBuildFiles copies the repository's Makefile, CI scripts and other build files to dir.
 func (h *host) clone(dir string) {
 	h.must(fs.WalkDir(os.DirFS(repo), ".ci", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
@@ -146,7 +146,7 @@ func (h *host) fileOwners(dir string) map[string]uint32 {
 	return owners
 }
 
-// giveToUser makes the ordinary user the owner of all files. It does nothing unless the test runs as root.
+// chownToUser makes the ordinary user the owner of all files. It does nothing unless the test runs as root.
 func (h *host) giveToUser() {
 	if os.Geteuid() != 0 {
 		return
