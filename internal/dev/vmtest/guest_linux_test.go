@@ -18,8 +18,8 @@ import (
 	"brownout/internal/run"
 )
 
-// inGuest is required by the tests that run in the virtual machine, as its ordinary user. These tests may change the
-// machine's settings freely.
+// inGuest is the requirement of the tests that run inside the virtual machine, as its ordinary user. These tests may
+// change the machine's settings freely.
 var inGuest = needs.Need{Name: "vmtest", Check: func() string {
 	if os.Getenv("BROWNOUT_VMTEST") == "" {
 		return "runs in the virtual machine of make vmtest"
@@ -51,9 +51,10 @@ func newGuest(t *testing.T) guest {
 	return g
 }
 
-// listResources prints cgroups other than systemd's, mounts, device-mapper and attached loop devices, links, AppArmor
-// namespaces, temporary files, and the processes that have a run's mark or another PID namespace. udev may hold a
-// device open for a moment after a run.
+// listResourcesCommand prints the resources that a run could leave behind: cgroups other than systemd's, mounts,
+// device-mapper and attached loop devices, links, AppArmor namespaces, temporary files, and the processes that have
+// BROWNOUT_RUN set or another PID namespace. It first waits for udev, which may hold a device open for a moment after a
+// run.
 const listResources = `sudo sh -c '
 	udevadm settle
 	find /sys/fs/cgroup -mindepth 1 -maxdepth 1 -type d ! -name "*.slice" ! -name "*.scope" ! -name "*.mount"
@@ -125,7 +126,8 @@ func (g guest) result() run.Result {
 }
 
 // mustPass runs a command that writes a run to the directory "out". The run must pass the consistency and durability
-// checks, and must inject, verify and heal one fault with each of the providers.
+// checks, and must inject, verify and heal one fault with each of the named providers (injection mechanisms, such as
+// netem).
 func (g guest) mustPass(command string, providers ...string) {
 	g.t.Helper()
 	_, code := g.run(command)
@@ -158,9 +160,9 @@ const runScenario = "sudo ~/brownout run --no-stacks --out out "
 // inContainer is the start of a command that runs in a container.
 const inContainer = "sudo sh container.sh "
 
-// unloadModules unloads the modules that brownout uses, so that the kernel has to load them on demand. Some are built
-// in. The device nodes that trigger the loading disappear with their modules, so the command creates them again, as a
-// boot does.
+// unloadModulesCommand unloads the kernel modules that brownout uses, so that the kernel has to load them on demand.
+// Some modules are built in. The device nodes that trigger the loading disappear with their modules, so the command
+// creates them again, as a boot does.
 const unloadModules = `sudo sh -c '
 	modprobe -qra dm_delay dm_flakey dm_mod loop fuse tun sch_netem tcp_diag udp_diag overlay veth bridge 2>/dev/null
 	systemd-tmpfiles --create --boot /run/tmpfiles.d/static-nodes.conf

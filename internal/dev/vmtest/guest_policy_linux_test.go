@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// confine loads an AppArmor profile that denies a program all files but its libraries, until the test ends.
+// confineWithAppArmor loads an AppArmor profile that denies a program all files but its libraries, until the test ends.
 func (g guest) confine(program string) {
 	g.t.Helper()
 	g.mustRun(fmt.Sprintf(`printf 'profile vmtest %%s {\n /usr/** rm,\n}\n' $(realpath %s) >profile`, program))
@@ -151,7 +151,6 @@ func TestGuestPolicies(t *testing.T) {
 	})
 }
 
-// TestGuestDoctor checks that doctor finds the mechanisms whose modules the kernel has not loaded yet.
 func TestGuestDoctor(t *testing.T) {
 	needs.Host(t, inGuest)
 	for _, tt := range []struct{ name, start string }{{"host", "sudo "}, {"container", inContainer}} {

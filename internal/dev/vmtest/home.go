@@ -17,8 +17,8 @@ const (
 	homeSize = "2G"  // size of the home disk, which is a sparse file
 )
 
-// fillHome builds the contents of the machine's /home in the directory tree: a tmp directory, and the user's directory
-// with brownout and the suites' test binaries.
+// fillHome builds the contents of the virtual machine's /home in the directory tree: a tmp directory, and the user's
+// directory with brownout and the test binaries.
 func fillHome(ctx context.Context, tree string, suites []suite) error {
 	home := filepath.Join(tree, user)
 	tmp := filepath.Join(tree, "tmp")
@@ -54,7 +54,8 @@ func fillHome(ctx context.Context, tree string, suites []suite) error {
 	return nil
 }
 
-// writeHome writes an ext4 image of tree, with the script that the machine runs after booting.
+// writeHomeImage writes an ext4 image of the directory tree, with the script that the virtual machine runs after
+// booting.
 func writeHome(ctx context.Context, image, tree, script string) error {
 	if err := os.WriteFile(filepath.Join(tree, user, "run.sh"), []byte(script), 0o644); err != nil {
 		return err
@@ -62,7 +63,8 @@ func writeHome(ctx context.Context, image, tree, script string) error {
 	return execute(ctx, "/sbin/mkfs.ext4", "-q", "-F", "-b", "4096", "-J", "size=16", "-d", tree, image, homeSize)
 }
 
-// execute runs a program. It keeps the caller's GOFLAGS, so that go finds in its cache what `make test` has compiled.
+// runProgram runs a program. It keeps the caller's GOFLAGS, so that the go command can reuse what `make test` has
+// compiled.
 func execute(ctx context.Context, program string, args ...string) error {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")

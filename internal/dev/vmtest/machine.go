@@ -17,16 +17,16 @@ import (
 type machine struct {
 	kernel  string
 	root    string // image of the system disk, which a run does not modify
-	home    string // image of the disk mounted at /home; see writeHome
+	home    string // image of the disk mounted at /home; see writeHomeImage
 	console string // file that receives the kernel's log
 }
 
 // cpuModel omits features that an emulator has to do in software: fast string instructions and five-level page tables.
 const cpuModel = "max,-erms,-la57"
 
-// virtualTime derives the machine's clock from the instructions that it has executed, 2 ns for each, and skips idle
+// icountOption derives the machine's clock from the instructions that it has executed, 2 ns for each, and skips idle
 // time. A busy host then makes the machine take longer, but does not change what a test measures in it. The machine has
-// one CPU: QEMU 7 cannot start a second one on this clock, and on the host's clock two can lock up.
+// one CPU: QEMU 7 cannot start a second CPU on this clock, and on the host's clock two CPUs can lock up.
 const virtualTime = "shift=1,sleep=off"
 
 var kernelParameters = []string{
@@ -49,7 +49,7 @@ var kernelParameters = []string{
 // its latency does not depend on the host.
 func (m machine) qemuArgs() []string {
 	return []string{
-		// Not microvm: its clock is wrong or does not start without KVM.
+		// The machine type microvm is not used, because without KVM its clock is wrong or does not start.
 		"-M", "pc,nvdimm=on", "-accel", "tcg", "-icount", virtualTime, "-cpu", cpuModel, "-smp", "1",
 		"-m", "2G,slots=1,maxmem=8G",
 		"-nodefaults", "-no-user-config", "-display", "none", "-monitor", "none", "-no-reboot",
@@ -114,8 +114,8 @@ func (l *outputMonitor) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Markers in the guest's output, each on a line of its own. markBegin and markEnd enclose the output of one suite, and
-// markAllDone follows the last suite.
+// These markers appear in the virtual machine's output, each on a line of its own. markBegin and markEnd enclose the
+// output of one package's tests, and markAllDone follows the last package.
 const (
 	markBegin   = "\x01begin "
 	markEnd     = "\x01end "
@@ -181,7 +181,7 @@ func convertOutput(ctx context.Context, guestOutput io.Reader, out io.Writer) (e
 	}
 }
 
-// tail returns the last 40 lines of a file, for an error message.
+// lastLines returns the last 40 lines of a file, for an error message.
 func tail(path string) string {
 	b, err := os.ReadFile(path)
 	if err != nil {

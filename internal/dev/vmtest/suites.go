@@ -15,8 +15,8 @@ type suite struct {
 	asUser    bool   // true if the tests run as the ordinary user and call sudo themselves
 }
 
-// kernelSuites need mechanisms that developers' hosts often lack: netem, the device mapper and a pure cgroup v2
-// hierarchy.
+// kernelSuites are the tests that need kernel features that developers' hosts often lack: netem, the device mapper and
+// a pure cgroup v2 hierarchy.
 var kernelSuites = []suite{
 	{pkg: module + "internal/sys/cgroup", run: "."},
 	{pkg: module + "internal/sys/link", run: "."},
@@ -39,7 +39,8 @@ type selection struct {
 	fullRuns, quick bool
 }
 
-// suites returns the selected tests. Those of this package, in guest_*_test.go, run brownout as a user would.
+// suites returns the selected tests. The first suite is this package's guest_*_test.go, which runs brownout as a user
+// would.
 func (sel selection) suites() []suite {
 	guest := suite{pkg: module + "internal/dev/vmtest", run: "^TestGuest", asUser: true}
 	switch {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A test that is renamed must not drop out of the machine's suites unnoticed.
+// The tests that run in the virtual machine are selected by name. Renaming a test must not silently exclude it.
 func TestEveryPatternMatchesATest(t *testing.T) {
 	all := slices.Concat(selection{}.suites(), selection{fullRuns: true, quick: true}.suites()[:1])
 	for _, s := range all {
