@@ -38,6 +38,7 @@ type reply struct {
 	Data    fields  `json:"data,omitempty"`
 }
 
+// A jsonObject holds the fields of a JSON object in a reply.
 type fields map[string]any
 
 func success(data fields) reply { return reply{Outcome: "ok", Data: data} }

@@ -9,10 +9,11 @@ import (
 	"sync"
 )
 
-// A forwarder is a follower or a proxy. Without switches, it passes each request on and holds no data.
+// A forwarder is a follower or a proxy. Unless a switch changes its behaviour, it passes each request on to a store and
+// holds no data.
 type forwarder struct {
 	*switches
-	shards    []string // addresses of the stores; each has the keys that hash to it
+	shards    []string // addresses of the upstream stores, among which keys are divided by hash
 	restarted bool
 	entries   sync.Map // maps each key to its *cacheEntry
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// A record is one change, in the journal and in memory.
+// A record is one change to the store's data, in the journal and in memory.
 type record struct {
 	Op    string // put, delete, publish, enqueue, ack or lease
 	Key   string
@@ -23,10 +23,10 @@ type record struct {
 	Time  time.Time
 
 	revision int
-	timedOut bool // the writer got no reply
+	timedOut bool // the reply to this write was delayed past the client's timeout
 }
 
-// open replays the journal, and truncates a last batch that a crash left incomplete.
+// openJournal replays the journal, and truncates a last batch that a crash left incomplete.
 func (s *store) open(dir string) error {
 	file, err := os.OpenFile(filepath.Join(dir, "journal"), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
 	if err != nil {
@@ -80,8 +80,8 @@ func (s *store) replay(records []record) {
 	}
 }
 
-// withoutOne removes one of the first n records that is the last write to its key. It picks the record with the longest
-// time since the key's previous write, because losing one of two concurrent writes is not a violation.
+// dropOneRecord removes one of the first n records that is the last write to its key. It picks the record with the
+// longest time since the key's previous write, because losing one of two concurrent writes is not a violation.
 func withoutOne(records []record, n int) []record {
 	last := map[string]int{}
 	gaps := make([]time.Duration, len(records)) // 0 for a record that must not be removed
@@ -99,7 +99,7 @@ func withoutOne(records []record, n int) []record {
 	return slices.Delete(records, i, i+1)
 }
 
-// withHalfTheLastTransaction removes the last record of the last transaction that wrote to several keys.
+// dropEndOfLastTransaction removes the last record of the last transaction that wrote to several keys.
 func withHalfTheLastTransaction(records []record) []record {
 	for i := len(records) - 1; i > 0; i-- {
 		if records[i-1].More && !records[i].More && records[i-1].Key != records[i].Key {
@@ -110,7 +110,7 @@ func withHalfTheLastTransaction(records []record) []record {
 }
 
 // commit applies a record in memory and queues it for the journal. Any reply that reveals the record is sent only after
-// sync.
+// [store.sync] has made it durable.
 func (s *store) commit(r record) {
 	r.Time = time.Now()
 	s.unsynced = append(s.unsynced, r)
@@ -140,7 +140,8 @@ func (s *store) sync() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	if s.on("slow-acks") { // a crash then finds the last batch on the disk, but not acknowledged
+	// With this delay, a crash is likely to find the last batch on the disk, but not acknowledged.
+	if s.on("slow-acks") {
 		time.Sleep(50 * time.Millisecond)
 	}
 	s.synced += int64(len(batch))

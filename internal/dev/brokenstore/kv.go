@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// staleness is the age of the state that reads return with the switch "stale-reads".
+// staleReadAge is the age of the state that reads return with the switch "stale-reads".
 const staleness = 300 * time.Millisecond
 
 // lookup returns a key's current value, if it has one.

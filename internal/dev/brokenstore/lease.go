@@ -2,7 +2,8 @@ package main
 
 import "time"
 
-// reapDelay is how long a lease outlives its TTL with the switch "lazy-expiry". The store declares it as slack.
+// lazyExpiryDelay is how long a lease outlives its TTL with the switch "lazy-expiry". The store reports it to clients
+// as slack_ms, so the late expiry is not a violation.
 const reapDelay = 500 * time.Millisecond
 
 // holder returns the holder of a lock, or "" if the lock is free.

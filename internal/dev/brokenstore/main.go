@@ -1,5 +1,6 @@
-// Brokenstore is a store for every workload, with a switch for each defect and for each behaviour that
-// is awkward but correct. Its test runs it as an exec target, and requires the right verdict for each switch.
+// Brokenstore is a store for every workload, for testing brownout's checkers. Each defect, and each behaviour that is
+// awkward but correct, is enabled by a named switch on the command line. The tests run the store as an exec target, and
+// require the right verdict for each switch.
 //
 //	brokenstore serve ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...]

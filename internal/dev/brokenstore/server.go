@@ -10,18 +10,19 @@ import (
 )
 
 const (
-	onsetDelay     = 2 * time.Second // a store that stalls or hangs does so this long after its first write
+	onsetDelay     = 2 * time.Second // time from the first write until a defect that stalls or hangs the store begins
 	deliveryLag    = 3 * time.Second // how late watchers and consumers see a record, with the switch "lags"
 	maxConnections = 6               // connection limit, with the switch "few-connections"
 )
 
-// A store executes one request at a time. Without switches, it syncs each change before any client can see it.
+// A store executes one request at a time. Unless a switch enables a defect, it syncs each change before any client can
+// see it.
 type store struct {
 	*switches
 	connections atomic.Int64
 	committed   atomic.Int64 // number of records committed since the process started
 
-	syncing sync.Mutex // guards journal and synced; taken before mu
+	syncing sync.Mutex // guards journal and syncedCount; taken before mu
 	journal *os.File
 	synced  int64
 
@@ -30,10 +31,10 @@ type store struct {
 	firstWrite time.Time
 	refused    map[string]bool     // values whose writes the store always refuses
 	changes    []record            // puts and deletes of all keys; the revision of changes[i] is i+1
-	versions   map[string][]record // the changes by key
-	streams    map[string][]record // a message's offset is its index
-	queues     map[string][]*job   // the unacknowledged messages
-	locks      map[string]record   // the last grant, renewal or release
+	versions   map[string][]record // the puts and deletes of each key
+	streams    map[string][]record // the messages of each stream; a message's offset is its index
+	queues     map[string][]*job   // the unacknowledged messages of each queue
+	locks      map[string]record   // the last grant, renewal or release of each lock
 	token      int                 // the highest fencing token
 
 	revisionBeforeLastTxn int // the revision before the last transaction
@@ -42,7 +43,7 @@ type store struct {
 // A session is the state of one connection.
 type session struct {
 	watch         *watch
-	earlyConsumer bool // the consumer started before onsetDelay had passed
+	earlyConsumer bool // the consumer started before defectOnsetDelay had passed
 	replyLate     bool // the reply to the current request is sent after the client's timeout
 }
 
@@ -99,7 +100,7 @@ func (s *store) serveConnection(conn net.Conn) {
 	}
 }
 
-// answer executes a request, with the switches that apply to several workloads.
+// handleRequest executes a request, and applies the defects that are common to several workloads.
 func (s *store) answer(c *session, req request) reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,7 +122,8 @@ func (s *store) answer(c *session, req request) reply {
 		s.sleep(milliseconds(req.TimeoutMS) + 100*time.Millisecond)
 	}
 	if write && s.everyNth(100, "applies-refused") {
-		s.refused[req.Value] = true // a resend that succeeded would make the write legitimate
+		// Keep refusing this value, because a retry that succeeded would make the write legitimate.
+		s.refused[req.Value] = true
 		return refusal("busy")
 	}
 	return r
@@ -176,20 +178,20 @@ func (s *store) execute(c *session, req request) reply {
 	return refusal("unknown operation " + req.Op)
 }
 
-// pastOnset reports whether onsetDelay has passed since the first write.
+// isPastDefectOnset reports whether defectOnsetDelay has passed since the first write.
 func (s *store) pastOnset() bool {
 	return !s.firstWrite.IsZero() && time.Since(s.firstWrite) > onsetDelay
 }
 
-// sleep releases s.mu while it sleeps, so that other requests can run.
+// sleepUnlocked releases s.mu while it sleeps, so that other requests can run.
 func (s *store) sleep(d time.Duration) {
 	s.mu.Unlock()
 	defer s.mu.Lock()
 	time.Sleep(d)
 }
 
-// await polls next until it returns a batch for a watcher or a consumer. It returns an empty batch once the request's
-// wait time has passed.
+// awaitBatch polls next until it returns a batch for a watcher or a consumer. It returns an empty batch once the
+// request's wait time has passed.
 func (s *store) await(req request, next func() []fields) []fields {
 	deadline := time.Now().Add(milliseconds(req.Data.WaitMS))
 	for {
@@ -201,5 +203,5 @@ func (s *store) await(req request, next func() []fields) []fields {
 	}
 }
 
-// withheld reports whether watchers and consumers cannot see a record yet.
+// isWithheld reports whether the switch "lags" still hides a record from watchers and consumers.
 func (s *store) withheld(r record) bool { return time.Since(r.Time) < deliveryLag && s.on("lags") }

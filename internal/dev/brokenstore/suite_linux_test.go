@@ -34,8 +34,8 @@ timeline:
   recovery: 5s
 `
 
-// hostReasons are the reasons for which a busy host makes a run inconclusive. None of them indicates a defect of the
-// store, and a violation takes precedence over each.
+// busyHostReasons are the reasons for which a busy host makes a run inconclusive. None of them indicates a defect of
+// the store, and a violation takes precedence over each.
 var hostReasons = []string{
 	"host_busy", "testbed_starved", "nodes_stood_still",
 	"fault_not_fired", "fault_not_seen", "fault_not_measured", "fault_not_healed",
@@ -57,7 +57,7 @@ var build = sync.OnceValues(func() ([]byte, error) {
 	return exec.Command("go", "build", "-ldflags=-w", "-o", binDir, ".", "brownout/cmd/brownout").CombinedOutput()
 })
 
-// binaries returns the directory with brokenstore and brownout.
+// builtBinariesDir builds brokenstore and brownout once, and returns the directory that holds them.
 func binaries(t *testing.T) string {
 	if out, err := build(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -69,7 +69,7 @@ func binaries(t *testing.T) string {
 // fit on a host than t.Parallel would start.
 var clusterSlots = make(chan struct{}, 4)
 
-// TestBrokenStores runs a sample of the variants, and with BROWNOUT_BUGS all of them with three seeds.
+// This test runs a sample of the store's variants. With BROWNOUT_BUGS set, it runs all of them with three seeds.
 func TestBrokenStores(t *testing.T) {
 	needs.Host(t, needs.Root)
 	all := os.Getenv("BROWNOUT_BUGS") != ""

@@ -8,7 +8,7 @@ import (
 // tookEffectFormat is the log line that proves to the test that a switch changed the store's behaviour.
 const tookEffectFormat = "switch %s took effect\n"
 
-// switches are the enabled deviations from a plain, correct store.
+// A switchSet holds the enabled switches. A switch is a named deviation from a plain, correct store.
 type switches struct {
 	mu    sync.Mutex
 	calls map[string]int // for each enabled switch, how often it could have taken effect
@@ -22,10 +22,10 @@ func newSwitches(names []string) *switches {
 	return s
 }
 
-// on reports whether a switch is enabled. It logs that the switch took effect, so call it last in a condition.
+// isOn reports whether a switch is enabled. It logs that the switch took effect, so call it last in a condition.
 func (s *switches) on(name string) bool { return s.everyNth(1, name) }
 
-// everyNth is like on, but returns true only on every nth call.
+// isOnEveryNth is like isOn, but returns true only on every nth call.
 func (s *switches) everyNth(n int, name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,7 +9,8 @@ import (
 // stepTime is how long each step of a transaction sleeps, so that transactions overlap.
 const stepTime = 2 * time.Millisecond
 
-// A step reads a list, or appends to it. A list is the values of all versions of its key.
+// A txnStep is one step of a transaction: it reads a key's list, or appends to it. The list consists of the values of
+// all versions of the key.
 type step struct {
 	Op    string      `json:"op"`
 	Key   string      `json:"key"`
@@ -20,7 +21,7 @@ type step struct {
 func (s *store) transact(req request) reply {
 	readOnly := req.Op == "query"
 	snapshot := len(s.changes)
-	// Final reads have only one step, and must not be stale.
+	// The checker's reads after the load have only one step, and must not be stale.
 	if readOnly && len(req.Data.Steps) > 1 && s.on("stale-snapshots") {
 		snapshot = s.revisionBeforeLastTxn
 	}

@@ -1,13 +1,13 @@
 package main
 
-// Faults of a variant's scenario.
+// These are the faults that the test scenarios inject.
 const (
 	delay     = "for: 1s, net.delay: {from: client, to: n1, add: 5ms}"
 	kill      = "process.kill: {on: n1, restart: 300ms}"
 	powerLoss = "power.loss: {on: n1, restart: 300ms}"
 )
 
-// Scenario overrides for the variants that need another load or other guarantees than the default.
+// These scenario overrides are for the test cases that need another load or other guarantees than the default.
 var (
 	withCAS            = []string{"workload.mix={get: 40%, put: 20%, cas: 40%}"}
 	declaredStale      = []string{"target.guarantees.consistency=stale_reads", "expect=[no acknowledged write is lost]"}
@@ -17,18 +17,18 @@ var (
 	oneClient          = []string{"workload.load={rate: 20/s, clients: 1}"}
 )
 
-// A variant is a combination of switches and a fault, with the verdict that its run must get.
+// A storeVariant is a test case: the store's switches, a fault, and the verdict that the run must get.
 type variant struct {
 	switches string
 	fault    string
 	verdict  string
 	reason   string // a regular expression for the verdict's reason
 	set      []string
-	inSample bool // true if the variant is in the sample that make test runs
+	inSample bool // true if make test runs this case; the others need BROWNOUT_BUGS
 }
 
-// variants lists the stores for each workload. The defects come from the workloads' guarantees and from public bug
-// reports, not from what the checkers look for.
+// storeVariants lists the test cases for each workload. The defects come from the workloads' guarantees and from public
+// bug reports, not from what the checkers look for.
 var variants = map[string][]variant{
 	"kv": {
 		{switches: "no-fsync", fault: powerLoss, verdict: "violation", reason: "lost"},
@@ -53,12 +53,14 @@ var variants = map[string][]variant{
 		{switches: "watch-stalls", fault: delay, verdict: "violation", reason: "stall"},
 		{switches: "delivery-wedges", fault: delay, verdict: "violation", reason: "stall"},
 		{switches: "skips-one", fault: delay, verdict: "violation", reason: "missing event"},
-		{switches: "drops-deletes", fault: delay, verdict: "violation", reason: "missing event"}, // like etcd-18089
+		// like etcd issue 18089
+		{switches: "drops-deletes", fault: delay, verdict: "violation", reason: "missing event"},
 		{switches: "resume-skips", fault: delay, verdict: "violation", reason: "missing event"},
 		{switches: "late-replies drops-timed-out", fault: delay, verdict: "violation", reason: "missing"},
 		{switches: "delivers-twice", fault: delay, verdict: "violation", reason: "duplicate event"},
 		{switches: "reorders", fault: delay, verdict: "violation", reason: "out of order"},
-		{switches: "early-progress", fault: delay, verdict: "violation", reason: "early progress"}, // like etcd-15220
+		// like etcd issue 15220
+		{switches: "early-progress", fault: delay, verdict: "violation", reason: "early progress"},
 		{switches: "forgets-tail", fault: kill, verdict: "violation", reason: "lost|revision"},
 
 		{fault: powerLoss, verdict: "pass"},

@@ -16,14 +16,14 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A defect describes a broken store and its correct twin, which differ in one switch.
+// A defect describes a broken store and its correct counterpart, which differ in one switch.
 type defect struct {
 	name           string // the switch that breaks the store
-	commonSwitches string // switches that both the broken store and its twin have
+	commonSwitches string // switches that both the broken and the correct store have
 	workload       string
 	fault          string
 	onFollower     bool     // only clients that read from the last follower can observe the defect
-	planted        bool     // name is a planted bug of kvserver; brownout's own clients route to its shards
+	planted        bool     // the name is that of a deliberate bug in kvserver, which is tested instead of brokenstore
 	commands       []string // the commands that are certain to inject the fault that exposes the defect
 }
 
@@ -40,7 +40,7 @@ var defects = []defect{
 	{name: "cas-ignores-expected", planted: true, workload: "kv", fault: delay, commands: []string{"run", "hunt"}},
 }
 
-// A setup combines a defect with a command, a load and a topology, none of which may change the verdict.
+// A testSetup combines a defect with a command, a load and a topology, none of which may change the verdict.
 type setup struct {
 	*defect
 	command   string
@@ -59,14 +59,14 @@ func (s setup) parameters() []string {
 	}
 }
 
-// observable reports whether the load can see the defect at all.
+// isObservable reports whether the load can see the defect at all.
 func (s setup) observable() bool {
 	spread := s.endpoints == "any" || s.endpoints == "round_robin"
 	return !s.onFollower || (spread && s.nodes == 3)
 }
 
-// possible reports whether the setup can be built. brokenstore has shards only behind its proxy, and no transaction
-// spans two of them. kvserver has neither a proxy nor environment variables.
+// isPossible reports whether the setup can be built. brokenstore has shards only behind its proxy, and no transaction
+// spans two shards. kvserver has neither a proxy nor environment variables.
 func (s setup) possible() bool {
 	if s.planted {
 		return s.endpoints != "proxy" && s.endpoints != "cache" && s.password == ""
@@ -93,8 +93,8 @@ func allSetups() (all []setup) {
 	return slices.DeleteFunc(all, func(s setup) bool { return !s.observable() || !s.possible() })
 }
 
-// pairwise returns a small set of setups that covers every pair of parameter values, in an order that depends only on
-// the seed.
+// selectPairwise returns a small set of setups that covers every pair of parameter values, in an order that depends
+// only on the seed.
 func pairwise(all []setup, seed uint64) (sample []setup) {
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	covered := map[[2]string]bool{}
@@ -122,7 +122,7 @@ func pairwise(all []setup, seed uint64) (sample []setup) {
 	}
 }
 
-// plantedTarget returns the target of a kvserver with the bug, or without it.
+// kvserverTarget returns the scenario's target for a kvserver with the deliberate bug, or without it.
 func (s setup) plantedTarget(broken bool) string {
 	bug := "none"
 	if broken {
@@ -132,7 +132,7 @@ func (s setup) plantedTarget(broken bool) string {
 		s.nodes, s.shards, bug)
 }
 
-// execTarget returns the target of the broken store or of its twin, and the endpoints of its load.
+// execTarget returns the scenario's target for the broken or the correct store, and the endpoints of its load.
 func (s setup) execTarget(broken bool) (target, endpoints string) {
 	switches := s.commonSwitches
 	follower := ""
@@ -163,7 +163,7 @@ func (s setup) execTarget(broken bool) (target, endpoints string) {
 		leader, s.password, strings.Join(groups, ", ")), endpoints
 }
 
-// scenario returns the scenario of the broken store, or of its twin.
+// scenario returns the scenario file for the broken or the correct store.
 func (s setup) scenario(broken bool) string {
 	target, endpoints := s.execTarget(broken)
 	mix := map[string]string{"kv": "mix: {get: 50%, put: 50%}, "}[s.workload]
@@ -187,7 +187,7 @@ expect: [no acknowledged write is lost]
 `, target, s.workload, mix, endpoints, load, s.fault)
 }
 
-// Exit codes of brownout.
+// These are exit codes of brownout.
 const (
 	exitPass         = 0
 	exitViolation    = 3
@@ -213,8 +213,7 @@ func (s setup) run(t *testing.T, bin string, broken bool) (int, []byte) {
 	return cmd.ProcessState.ExitCode(), printed
 }
 
-// TestVerdictsDoNotDependOnTheSetup runs one setup. With BROWNOUT_BUGS it runs enough setups to cover every pair of
-// parameter values.
+// This test runs one setup. With BROWNOUT_BUGS set, it runs enough setups to cover every pair of parameter values.
 func TestVerdictsDoNotDependOnTheSetup(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()

@@ -59,7 +59,7 @@ func (s *store) nextEvents(w *watch) []fields {
 	return events
 }
 
-// garble applies the enabled delivery defects to a batch of events or messages.
+// applyDeliveryDefects skips, duplicates or reorders items in a batch of events or messages, if a switch asks for it.
 func (s *store) garble(batch []fields) []fields {
 	switch {
 	case len(batch) < 2:
