@@ -20,7 +20,7 @@ type fileHandle struct {
 	passthrough      bool
 	direct           bool // opened with O_DIRECT, which bypasses the kernel's page cache
 	nodeOwned        bool // the file belongs to the store under test, not to a probe that verifies a fault
-	openedByShell    bool // a start script's shell opened the file for writing; see isShellWrite
+	openedByShell    bool // a shell opened the file for writing while the node started; see isShellWrite
 	// exemptParts are the baseline speed limits of the [Volume] that do not apply to this file.
 	exemptParts Parts
 	openedPath  string // the file's path when it was opened
@@ -181,8 +181,8 @@ func (h *fileHandle) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	})
 }
 
-// sync handles an fsync of this file or directory: it applies the fault rules, and tells the journal what has become
-// durable. f syncs the backing file.
+// sync handles an fsync of this file or directory: it applies the fault rules, and updates the journal of unsynced
+// changes. f syncs the backing file.
 func (n *fuseNode) sync(ctx context.Context, nodeOwned bool, exempt Parts, dataOnly bool, f func() syscall.Errno) syscall.Errno {
 	call := Call{Op: Fsync, Name: "fsync", File: n.server.pathOf(n), Own: nodeOwned, exemptParts: exempt}
 	return n.server.handleCall(ctx, call, func(Decision) (int, syscall.Errno) {

@@ -67,7 +67,7 @@ type Server struct {
 	// records what a power loss would discard; nil until Arm is called; guarded by powerMu
 	journal *journal
 
-	provisioning atomic.Bool // the node's start script is running; set by [Server.Provision]
+	provisioning atomic.Bool // the node is still being set up; see [Server.Provision]
 
 	opCounters                 [6]classCounters // statistics for each class of operations, indexed by opIndex
 	waitingOps                 atomic.Int64
@@ -382,7 +382,7 @@ func (s *Server) Lose(torn float64, names, zeros bool) (loss Loss, err error) {
 	select {
 	case <-s.done:
 	default:
-		close(s.done) // tells Wait that the server was stopped on purpose
+		close(s.done) // makes Wait return nil, because the server was stopped on purpose
 	}
 	s.mu.Unlock()
 	// MNT_FORCE aborts the connection, because files that are still open belong to the disk that lost power.
