@@ -75,8 +75,8 @@ func (t *goTable) addrAfterStackCheck(i uint64) uint64 {
 	return t.entry(i)
 }
 
-// readInlined fills in the inlined field of each function from funcdata, and reports whether all inlined calls that it
-// found are valid.
+// readInlined fills in the inlinedNames field of each function from funcdata, and reports whether all inlined calls
+// that it found are valid.
 func (t *goTable) readInlined(all []goFunction, funcdata byteView) bool {
 	const pcdataCount, treeIndex, tree = 24, 2, 3 // _func.npcdata, PCDATA_InlTreeIndex, FUNCDATA_InlTree
 	wrapper := t.wrapperID()
