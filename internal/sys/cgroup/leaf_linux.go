@@ -166,8 +166,8 @@ func (h *hierarchy) restore() error {
 	}
 }
 
-// moveAllProcesses moves processes from one group to another. It repeats until the first group is empty, because processes that
-// fork meanwhile leave children behind.
+// moveAllProcesses moves processes from one group to another. It repeats until the first group is empty, because
+// processes that fork meanwhile leave children behind.
 func moveAllProcesses(from, to string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
 	defer cancel()
