@@ -92,8 +92,8 @@ const (
 	Early                       // in Received events: the data arrived while the connection was in the accept queue
 	Pending                     // in Wrote events: the TCP socket has unread data
 	Nagle                       // in Wrote events: Nagle's algorithm holds back the written data
-	// Cork, Window and Congestion are the other reasons why the data of a Wrote event remains unsent: the socket is
-	// corked, the peer's receive window is full, or congestion control holds the data back.
+	// In Wrote events, the next three flags give the other reasons why data remains unsent: the socket is corked, the
+	// peer's receive window is full, or congestion control holds the data back.
 	Cork
 	Window
 	Congestion

@@ -34,7 +34,8 @@ const (
 	Disks // number of sleeps in a sync or file system call
 	Locks // number of sleeps on a lock
 	Syncs // number of completed fsync and similar calls
-	// Reads, Writes and Files are the numbers of completed calls whose times are in [Read], [Write] and [File].
+	// The next three counters are the numbers of completed reads from files, writes to files and other file system
+	// calls.
 	Reads
 	Writes
 	Files
