@@ -12,7 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// stateStyles holds the label and colour of each state in a time account (a breakdown of thread or request time).
+// stateStyles holds the label and colour of each state, such as on CPU or waiting for the disk, into which the time of
+// a thread or a request is broken down.
 var stateStyles = map[run.State]struct {
 	label  string
 	colour int
@@ -35,7 +36,7 @@ var stateStyles = map[run.State]struct {
 	otherStates:     {"other", 10},
 }
 
-// accountWindowCount returns the number of time windows in the thread-time charts of a run that ends at end. Windows
+// threadTimeWindowCount returns the number of time windows in the thread-time charts of a run that ends at end. Windows
 // are kept at least 400 ms long where possible, so that each spans several telemetry samples.
 func accountWindowCount(end int64) int { return int(min(max(end/4e8, 2), 80)) }
 
@@ -79,11 +80,11 @@ func accountCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
 	return cells, charts
 }
 
-// A requestTime is the breakdown of a request's mean latency in one time window.
+// A latencyBreakdown shows how the mean latency of requests in one time window divides among nodes and states.
 type requestTime struct {
 	Title, Note string
 	Steps       []Bar
-	Links       []run.LinkAccount // the slowest links, at most maxAccountRows
+	Links       []run.LinkAccount // the slowest links, at most maxBreakdownRows
 }
 
 // maxAccountRows is the maximum number of latency parts, and of links, that are listed for a window.
@@ -126,10 +127,12 @@ func requestTimes(accounts []run.Account, phases []run.Phase) (out []requestTime
 	return out
 }
 
-// otherStates is the state of the row that sums the parts that have no row of their own.
+// otherStates is the pseudo-state of the last row of a latency breakdown, which sums the parts that have no row of
+// their own.
 const otherStates run.State = "other"
 
-// mergeSmallParts merges the smallest parts into one, so that the rows are few and still sum to the latency.
+// mergeSmallParts merges the smallest parts of a latency breakdown into one, so that the rows are few and still sum to
+// the latency.
 func mergeSmallParts(all []run.Part) (rows []run.Part) {
 	rest := run.Part{State: otherStates}
 	for _, p := range all {
@@ -146,10 +149,11 @@ func mergeSmallParts(all []run.Part) (rows []run.Part) {
 	return rows
 }
 
-// windowName returns the title of an account's window. The diagnosis ignores phases and may compare a slowdown with any
-// faster period, so a window outside the baseline phase is called "reference" instead of "baseline".
+// windowName returns the title of the time window that a covers. The diagnosis ignores phases and may compare a
+// slowdown with any faster period, so such a period outside the baseline phase is called "reference" instead of
+// "baseline".
 func windowName(a run.Account, phases []run.Phase) string {
-	const slack = 1e8 // ns; the telemetry sampling interval
+	const slack = 1e8 // slack is the telemetry sampling interval, in ns.
 	baselineContains := func(p run.Phase) bool { return p.Name == "baseline" && a.Start > p.Start-slack && a.End < p.End+slack }
 	switch {
 	case a.Window == run.WholeRun:

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// backgroundKinds returns the kinds of background (unscheduled) operation whose latency is charted: the workload's
-// deliveries, and the kinds that an expectation names.
+// backgroundKinds returns the kinds of background (unscheduled) operation whose latency is charted: the deliveries of
+// messages or events, if the workload has them, and the kinds that an expectation names.
 func backgroundKinds(r run.Result, workload string) (kinds []history.Kind) {
 	if slices.Contains(history.Delivery.Row().Workloads, workload) {
 		kinds = append(kinds, history.Delivery)
@@ -26,8 +26,8 @@ func backgroundKinds(r run.Result, workload string) (kinds []history.Kind) {
 	return kinds
 }
 
-// addBackground adds the background operations of the given kinds that were due before end. They are not included in
-// any total.
+// addBackground adds the background operations of the given kinds that were due before end to the statistics. These
+// operations are not included in any total.
 func (c *clientStats) addBackground(fsys fs.FS, kinds []history.Kind, end int64) error {
 	if len(kinds) == 0 {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Geometry of the call graph, in pixels. page.html draws boxes of 170 by 40.
+// Geometry of the call graph, in pixels. page.html draws each box 170 pixels wide and 40 high.
 const (
 	callBoxWidth    = 170
 	callColumnWidth = 355
@@ -61,7 +61,8 @@ func layOutCallGraph(g *run.CallGraph) *callDiagram {
 	return t
 }
 
-// place adds a box and, if descend is set, its callees. The branch that added the most latency comes first.
+// placeBox adds a box to the diagram and, if descend is set, also the boxes of its callees. The branch that added the
+// most latency comes first.
 func (t *callDiagram) place(box calleeBox, descend bool) {
 	t.Boxes = append(t.Boxes, box)
 	t.Width = max(t.Width, box.X+callBoxWidth+1)
@@ -114,7 +115,8 @@ func (t *callDiagram) edgesFrom(name string) []run.CallEdge {
 	return slices.DeleteFunc(slices.Clone(t.Edges), func(e run.CallEdge) bool { return e.From != name })
 }
 
-// isTreeEdge reports whether e is the first edge to its callee. These edges form a tree whose root is the clients.
+// isTreeEdge reports whether e is the first edge to its callee. These edges form a tree whose root is the box of the
+// clients.
 func (t *callDiagram) isTreeEdge(e run.CallEdge) bool {
 	first := slices.IndexFunc(t.Edges, func(x run.CallEdge) bool { return x.To == e.To })
 	return t.Edges[first] == e && e.To != t.Nodes[0].Name

@@ -29,7 +29,7 @@ type Charts struct {
 	Flames []Flame `json:"flames,omitempty"` // two graphs for each node: on-CPU and off-CPU
 }
 
-// A Band is a labelled time interval: a phase, fault, load entry or action.
+// A Band is a labelled time interval that a chart highlights: a phase, fault, scheduled load change or operator action.
 type Band struct {
 	Start float64 `json:"start"`
 	End   float64 `json:"end"`
@@ -37,22 +37,23 @@ type Band struct {
 	Short string  `json:"short,omitempty"` // shorter label for narrow bands: the fault's id
 }
 
-// A Mark is a labelled point in time.
+// A Mark is a labelled point in time in a chart.
 type Mark struct {
 	At   float64 `json:"at"`
 	Text string  `json:"text"`
-	Kind string  `json:"kind"` // leader, fix, exit
+	Kind string  `json:"kind"` // one of "leader", "fix" and "exit"
 }
 
 // A Chart plots lines over time or over percentiles.
 type Chart struct {
-	ID     string  `json:"id"`   // id of the element to draw into
-	Unit   string  `json:"unit"` // ns, per_s, count, share
-	Over   string  `json:"over"` // x axis: "time", or "share" for percentiles on a scale of nines (90 %, 99 %, 99.9 %)
+	ID   string `json:"id"`   // the id of the HTML element to draw into
+	Unit string `json:"unit"` // the unit of the y axis: "ns", "per_s", "count" or "share"
+	// Over selects the x axis: "time", or "share" for percentiles on a scale of nines (90 %, 99 %, 99.9 %).
+	Over   string  `json:"over"`
 	Log    bool    `json:"log,omitempty"`
 	Stack  bool    `json:"stack,omitempty"` // whether the lines are stacked
 	Small  bool    `json:"small,omitempty"` // whether the legend is hidden
-	Names  bool    `json:"names,omitempty"` // whether faults and marks are labelled
+	Names  bool    `json:"names,omitempty"` // whether the faults and marks in the chart get labels
 	Top    float64 `json:"top,omitempty"`   // the y axis extends to at least this value
 	X      Numbers `json:"x"`
 	Lines  []Line  `json:"lines"`
@@ -65,20 +66,20 @@ type Line struct {
 	Text   string  `json:"text"`
 	Values Numbers `json:"values"`         // NaN for missing values
 	Colour int     `json:"colour"`         // index into the page's palette
-	Dash   int     `json:"dash,omitempty"` // 0 for solid; distinguishes lines of one colour
+	Dash   int     `json:"dash,omitempty"` // the dash pattern, which distinguishes lines of one colour; 0 is solid
 }
 
 // A Limit is the threshold of an expectation over the interval to which it applies.
 type Limit struct {
 	Start   float64 `json:"start"`
 	End     float64 `json:"end"`
-	Value   float64 `json:"value"` // threshold; 0 for a deadline at End
+	Value   float64 `json:"value"` // the threshold; 0 if the limit is a deadline at the time End
 	Text    string  `json:"text"`
 	Verdict string  `json:"verdict"`
-	Colour  int     `json:"colour"` // colour of the line that it limits
+	Colour  int     `json:"colour"` // the colour of the chart line that the limit applies to
 }
 
-// Numbers encode as JSON with four significant digits, and NaN as null.
+// Numbers is a list of values that is encoded as JSON with four significant digits. NaN is encoded as null.
 type Numbers []float64
 
 // MarshalJSON implements [json.Marshaler].
@@ -105,9 +106,10 @@ func formatFourDigits(v float64) string {
 	return strings.TrimRight(strings.TrimRight(fmt.Sprintf("%.*f", int(-math.Round(math.Log10(unit))), v), "0"), ".")
 }
 
+// seconds converts nanoseconds to seconds, rounded to the millisecond.
 func seconds(ns int64) float64 { return math.Round(float64(ns)/1e6) / 1e3 }
 
-// A curve identifies a latency line in a chart. An expectation can set a limit on it.
+// A latencyCurve identifies a latency line in a chart, such as the p99 of puts. An expectation can set a limit on it.
 type curve struct {
 	quantile string // a percentile such as p99, or max or mean
 	kind     string // kind of operation, or "all"
@@ -162,7 +164,8 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		{Text: "late", Colour: slate, Values: t.rate("all", func(c *tally) int64 { return c.late })},
 	}}
 	if r.Load.Tool != nil {
-		rate.Lines = rate.Lines[:1] // drop the requested rate: a load tool's schedule is unknown
+		// Drop the line of the requested rate, because an external load tool's schedule is unknown.
+		rate.Lines = rate.Lines[:1]
 	}
 	for _, l := range limits {
 		l.Colour = colours[cmp.Or(l.curve.kind, l.throughputKind, "all")]
@@ -191,24 +194,24 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	return []Chart{response, rate, errors, heat}
 }
 
-// rate returns, for each time slice, the value of count divided by the slice's width in seconds.
+// ratePerSecond returns, for each time slice, the value of count divided by the slice's width in seconds.
 func (t *timeline) rate(kind string, count func(*tally) int64) Numbers {
 	return t.mapSlices(kind, func(c *tally) float64 { return float64(count(c)) / t.sliceSeconds() })
 }
 
 func (t *timeline) sliceSeconds() float64 { return float64(t.width) / 1e9 }
 
-// quantiles returns the curve's latency (a percentile, the maximum or the mean) in each time slice.
+// latencies returns the value of a latency curve (a percentile, the maximum or the mean) in each time slice.
 func (t *timeline) quantiles(c curve) Numbers {
 	q, ok := metric.Metric{Name: c.quantile}.Quantile()
 	if !ok {
-		// the mean; NaN if the slice has no operations
+		// The curve is the mean, which is NaN in a slice without operations.
 		return t.mapSlices(c.kind, func(s *tally) float64 { return float64(s.total) / float64(s.due) })
 	}
 	return t.mapSlices(c.kind, func(s *tally) float64 { return s.quantile(q) })
 }
 
-// mapSlices applies f to the tally of one kind of operation in each time slice, and returns the results.
+// mapSlices applies f to the counts of one kind of operation in each time slice, and returns the results.
 func (t *timeline) mapSlices(kind string, f func(*tally) float64) Numbers {
 	out := make(Numbers, len(t.slices))
 	for i := range t.slices {
@@ -237,7 +240,7 @@ func limitsOf(r run.Result, t *timeline) (out []metricLimit) {
 		if err != nil || s.Check != expect.Compare || s.Metric.Shard != "" || s.Metric.Service {
 			continue
 		}
-		if e.Reason == run.FaultNotFired { // the fault was never injected, so there is no period to draw
+		if e.Reason == run.FaultNotFired { // The fault was never injected, so there is no period to draw.
 			continue
 		}
 		kind := cmp.Or(s.Metric.Op, "all")
@@ -327,7 +330,7 @@ func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bo
 		"p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate,
 	}
 	value, stored := storedValues[s.Metric.Name]
-	if !stored { // a result stores only the common percentiles; compute others from the timeline
+	if !stored { // A result stores only the common percentiles, so compute other percentiles from the timeline.
 		value = t.sumOverPhase(phases[i]).quantiles(curve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]
 	}
 	value *= s.Limit.Ratio.Factor()

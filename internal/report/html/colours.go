@@ -6,8 +6,8 @@ import (
 	"brownout/internal/history"
 )
 
-// Indices into the palette of web/page.css. Operations use 0 to 4, and then generated colours from firstGeneratedColour
-// on.
+// Indices into the colour palette of web/page.css. Kinds of operation use the indices 0 to 4. Further kinds get
+// generated colours, starting at firstGeneratedColour.
 const (
 	grey                 = 6
 	brown                = 7
@@ -17,13 +17,14 @@ const (
 	firstGeneratedColour = 12
 )
 
-// seriesColours are for lines that are not operations, such as phases and nodes.
+// seriesColours are the colours of chart lines that stand for phases or nodes, and not for kinds of operation.
 var seriesColours = []int{grey, purple, brown, totalColour, slate}
 
 // fixedColourKinds lists the operations that have the same colour in every report. An operation's index is its colour.
 var fixedColourKinds = []history.Kind{history.Put, history.Get, history.CAS, history.Append, history.Delete}
 
-// operationColours returns a distinct colour for each of a run's operations, whatever their names.
+// operationColours returns a distinct colour for each of the given kinds of operation, including kinds with
+// user-defined names.
 func operationColours(kinds []history.Kind) map[string]int {
 	var free []int
 	for i, k := range fixedColourKinds {

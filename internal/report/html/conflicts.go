@@ -9,13 +9,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A Conflict is a violation's diagram, and the path of its own page if the run has one.
+// A Conflict holds the diagram of one consistency violation, and the path of the violation's own page if the run has
+// one.
 type Conflict struct {
 	text.Diagram
 	Page string
 }
 
-// maxConflicts is the maximum number of conflicts that the page draws. result.json lists more.
+// maxConflicts is the maximum number of consistency violations that the page draws. result.json may list more.
 const maxConflicts = 3
 
 // conflictDiagrams returns a diagram of the first violation of each kind.

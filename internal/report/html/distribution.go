@@ -7,10 +7,10 @@ import (
 	"brownout/internal/run"
 )
 
-// A distribution holds the latencies of each phase, for reads and for writes.
+// A phaseLatencies holds the latency histograms of each phase, separately for reads and for writes.
 type distribution struct {
 	phases  []run.Phase
-	tallies []tally // two tallies for each phase: reads, then writes
+	tallies []tally // two entries for each phase: first the reads, then the writes
 }
 
 func newDistribution(phases []run.Phase) *distribution {
@@ -73,9 +73,9 @@ func (s *distribution) charts() (out []Chart) {
 
 // Heat is a heat map of operations by time and latency.
 type Heat struct {
-	Width  float64 `json:"width"`  // column width in seconds
-	Rows   Numbers `json:"rows"`   // row boundaries in ns
-	Counts [][]int `json:"counts"` // operations by column, then by row
+	Width  float64 `json:"width"`  // the width of a column, in seconds
+	Rows   Numbers `json:"rows"`   // the latencies at which the rows begin and end, in ns
+	Counts [][]int `json:"counts"` // the number of operations, indexed by column and then by row
 }
 
 // heatRowsPerDoubling is the number of heat map rows for each doubling of latency.

@@ -11,14 +11,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A factList is a titled list of timeline entries.
+// A factList is a titled list on the page, such as that of the operator actions. Omitted counts the items that were
+// left out.
 type factList struct {
 	Title   string
 	Facts   []Fact
 	Omitted int
 }
 
-// entryLists returns the lists of load entries, actions and fixes. It omits empty lists.
+// entryLists returns the lists of scheduled load changes, operator actions and fixes. It omits empty lists.
 func entryLists(res run.Result) (out []factList) {
 	load := factList{Title: "Load"}
 	actions := factList{Title: "Actions"}
@@ -55,7 +56,7 @@ func actionLabel(a run.Action) string {
 }
 
 // addPlannedRate adds a line with the planned rate to the throughput chart, for comparison with the offered rate. It
-// does nothing unless the plan has load entries.
+// does nothing unless the plan changes the load over time.
 func addPlannedRate(rate *Chart, load plan.Load, res run.Result, t *timeline) {
 	if len(load.Entries) == 0 || len(res.Phases) == 0 {
 		return

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Bounds of the list of events.
+// Limits on the number of listed events and on the length of their texts.
 const (
 	maxEvents     = 300
 	maxEventBytes = 300
@@ -20,21 +20,24 @@ const (
 
 // An eventRow is an entry of the list of events.
 type eventRow struct {
-	Time, At     string // time since the start of the run: Time for display, At in seconds for the script
+	// Time and At both hold the time since the start of the run. Time is formatted for display, and At is in seconds
+	// for the page's script.
+	Time, At     string
 	What, Detail string
 	Class        string
 	t            int64
 	rank         eventRank
 }
 
-// An eventRank is the importance of an event. If there are too many events to list, those of the lowest rank are kept.
+// An eventRank is the importance of an event; a lower value is more important. If there are too many events to list,
+// those with the lowest values are kept.
 type eventRank int
 
 const (
 	rankAlarm eventRank = iota
 	rankMilestone
 	rankRoutine
-	rankHidden // never listed: measurements that other sections show
+	rankHidden // rankHidden events are never listed. They are measurements that other sections show.
 )
 
 // eventLabels holds the label and rank of each type of event. Other types are listed under their own names.
@@ -117,19 +120,19 @@ func newEventRow(e run.Event) eventRow {
 	}
 	subject := cmp.Or(e.Fix, e.Fault, e.Node, e.Phase)
 	detail := e.Text
-	if e.Type != run.NodeExited { // an exited node's log is shown in a section of its own
+	if e.Type != run.NodeExited { // The log of a node that exited is shown in a section of its own.
 		detail = strings.Join(append([]string{e.Text}, e.Tail...), "\n")
 	}
 	switch e.Type {
 	case run.FaultFired, run.FixApplied, run.ActionStarted:
 		detail = joinClauses(strings.TrimSpace(e.Kind+" "+describeLocation(e.Nodes)), text.Params(e.Requested))
-		if !strings.Contains(detail, e.Text) { // e.Text is the selector, such as "on leader"
+		if !strings.Contains(detail, e.Text) { // e.Text is the scenario's choice of nodes, such as "on leader".
 			detail += " (" + e.Text + ")"
 		}
 	case run.FaultMeasured, run.FixMeasured:
 		kind.label = text.Effect(e.Bit)
 		if d, err := run.Unpack[run.MeasureData](e); err == nil && d.Final != nil && !*d.Final {
-			kind.rank = rankHidden // a later event has the final measurement
+			kind.rank = rankHidden // A later event has the final measurement.
 		}
 	case run.ResourceMeasured:
 		subject = strings.TrimSpace(e.Kind + " " + describeLocation(e.Nodes))
@@ -142,7 +145,7 @@ func newEventRow(e run.Event) eventRow {
 	case run.FaultChanged:
 		detail = describeLocation(e.Nodes)
 		if detail == "" {
-			kind.rank = rankHidden // only the intensity changed, as a step of the fault's profile
+			kind.rank = rankHidden // Only the intensity changed, as planned for a fault that varies over time.
 		}
 	case run.LeaderChanged:
 		if e.Node == "" {

@@ -67,9 +67,9 @@ func newGauge(e run.Expectation, res run.Result) *gauge {
 // A faultView is a fault with its requested and measured intensity as text.
 type faultView struct {
 	run.Fault
-	Dose  string // the requested and the measured intensity
-	Rest  string // the probe's full message, if Dose has only its first clause
-	After string // how long latency took to recover after the fault
+	Dose  string // the requested and the measured intensity of the fault
+	Rest  string // the full text of the measurement, if the field above has only its first clause
+	After string // a description of how long latency took to recover after the fault
 }
 
 func newFaultView(f run.Fault) faultView {

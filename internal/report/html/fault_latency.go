@@ -12,10 +12,11 @@ import (
 	"brownout/internal/stats"
 )
 
-// maxPeriods is the number of faults for which a typical request is shown.
+// maxPeriods is the maximum number of faults, load changes and actions whose latency is compared with the baseline.
 const maxPeriods = 40
 
-// A period is the baseline phase, or all the time spans in which one timeline entry and its repetitions were active.
+// A period is a part of the run whose latency is reported separately. It is either the baseline phase, or all the time
+// spans in which one fault, load change or action and its repetitions were active.
 type period struct {
 	name  string
 	spans []span // sorted by time
@@ -29,8 +30,8 @@ func (p period) contains(op *history.Op) bool {
 	return i < len(p.spans) && p.spans[i].start <= op.Due
 }
 
-// periodsOf returns the periods of the baseline, the injected faults, the load entries and the actions. omitted is the
-// number of periods beyond maxPeriods.
+// periodsOf returns the periods of the baseline, the injected faults, the scheduled load changes and the operator
+// actions. omitted is the number of periods beyond maxPeriods.
 func periodsOf(r run.Result) (out []period, omitted int) {
 	for _, p := range r.Phases {
 		if p.Name == "baseline" {

@@ -13,21 +13,22 @@ import (
 	"brownout/internal/run"
 )
 
-// Bounds of the flame graphs.
+// Limits on the number and the size of the flame graphs.
 const (
 	maxFlameNodes   = 5
 	maxFlamePeriods = 10
-	maxFrames       = 600 // frames per graph; the narrowest are left out
-	maxFrameName    = 120 // bytes
+	maxFrames       = 600 // the number of frames in one graph; the narrowest frames are left out
+	maxFrameName    = 120 // the length of a frame's name, in bytes
 )
 
-// The thread time in ns that one stack sample of package stacks represents.
+// The thread time, in ns, that one on-CPU or off-CPU stack sample stands for. The values follow from the sampling rates
+// of package stacks.
 const (
 	onCPUSampleNS  = 1e9 / 49.0
 	offCPUSampleNS = 2e8
 )
 
-// A Flame is the profile of one node, on or off the CPU, in each period.
+// A Flame is the data of one flame graph: a node's on-CPU or off-CPU profile in each of the compared periods.
 type Flame struct {
 	Node    string  `json:"node"`
 	On      bool    `json:"on"`
@@ -41,7 +42,7 @@ type Frame struct {
 	Depth int     `json:"depth"`
 	Time  Numbers `json:"time"` // thread-seconds per second, for each period
 
-	// indices of the periods in which Time differs significantly from the first period's
+	// Differs lists the indices of the periods in which Time differs significantly from its value in the first period.
 	Differs []int `json:"differs,omitempty"`
 }
 
@@ -75,7 +76,7 @@ func (p flamePeriod) contains(sample run.StackSample) bool {
 //   - the time before the worst slowdown, and that slowdown
 //   - the whole run
 func flamePeriods(res run.Result, end int64) []flamePeriod {
-	const minLength = int64(1e9) // ns; the interval between stack samples
+	const minLength = int64(1e9) // minLength is the interval between stack samples, in ns.
 	periods := []flamePeriod{{title: "baseline"}, {title: "fault"}}
 	for _, p := range res.Phases {
 		for i := range periods {
@@ -193,8 +194,8 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 	return out, readErr
 }
 
-// suspectsFirst returns a comparison function for node names. It sorts the bottleneck's node first, then the other
-// suspects' nodes, then the rest. Ties are ordered by node number.
+// compareSuspectsFirst returns a comparison function for node names. It sorts the node with the bottleneck first, then
+// the other nodes that the diagnosis suspects, then the rest. Ties are ordered by node number.
 func suspectsFirst(d run.Diagnosis) func(a, b string) int {
 	rank := func(node string) int {
 		switch {
@@ -246,7 +247,7 @@ func (t *callTree) frames(sampled []float64, sample float64) (out []Frame) {
 	return out
 }
 
-// samples returns the number of samples in each period.
+// sampleCounts returns the number of stack samples in each period. sample is the time in ns that one sample stands for.
 func (t *callTree) samples(periods int, sample float64) (counts []int) {
 	for _, ns := range t.time[:periods] {
 		counts = append(counts, int(math.Round(ns/sample)))
@@ -254,8 +255,9 @@ func (t *callTree) samples(periods int, sample float64) (counts []int) {
 	return counts
 }
 
-// ratesDiffer reports whether a samples in timeA and b samples in timeB indicate different rates. It uses a G-test at p
-// < 0.0001, so that few of a graph's hundreds of frames are highlighted by chance.
+// ratesDiffer reports whether the rates a/timeA and b/timeB differ significantly, where a and b are counts of samples.
+// It uses a G-test with a significance level of 0.0001, so that few of a graph's hundreds of frames are highlighted by
+// chance.
 func ratesDiffer(a, timeA, b, timeB float64) bool {
 	const critical = 15.1
 	term := func(n, time float64) float64 {

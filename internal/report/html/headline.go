@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// culpritTexts holds a description of each culprit. %s stands for the node.
+// culpritTexts holds a description of each cause of slowness that a diagnosis can name. %s stands for the node.
 var culpritTexts = map[string]string{
 	run.CulpritNetwork:       "network latency or packet loss on %s",
 	run.CulpritCPU:           "CPU contention on %s",
@@ -116,7 +116,7 @@ func headline(r run.Result) string {
 			return "Consistency violation: " + anomaly + "."
 		}
 		if v := text.Conflicts(r); len(v) > 0 {
-			r.Why = v[0].Label // the label is enough, because the page shows the violation's diagram below
+			r.Why = v[0].Label // The label is enough, because the page shows the violation's diagram below.
 		}
 		if g := r.Guarantee; g != nil && g.Verdict != run.GuaranteeBroken {
 			return "The run found a violation: " + withFullStop(r.Why)
@@ -168,10 +168,10 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 	case run.NotChecked:
 		return withFullStop(text.Why(d))
 	case run.None:
-		if verdict == run.Violation { // the absence of a slowdown is irrelevant to a violation
+		if verdict == run.Violation { // That the clients were not slowed down is irrelevant to a violation.
 			return ""
 		}
-		if d.Bottleneck != nil { // the store may have been slow throughout the run
+		if d.Bottleneck != nil { // The store may have been slow throughout the run.
 			return withFullStop(d.Text)
 		}
 		return "no client impact."
@@ -187,7 +187,7 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 		if s.Peer != "" {
 			reason += " (peer " + s.Peer + ")"
 		}
-		if s.Culprit == run.CulpritRefused && len(s.Evidence) > 0 { // the evidence quotes the store's error message
+		if s.Culprit == run.CulpritRefused && len(s.Evidence) > 0 { // The evidence quotes the store's error message.
 			reason = strings.TrimSuffix(s.Evidence[0], ".")
 		}
 		if !slices.Contains(reasons, reason) && (len(reasons) == 0 || d.Answer == run.Several) {

@@ -18,12 +18,12 @@ import (
 	"brownout/internal/run/nodelog"
 )
 
-// Bounds of the log section.
+// Limits on the size of the page's log section.
 const (
-	logBudget   = 400_000 // bytes of HTML for the list of lines
-	rowOverhead = 110     // bytes of markup for a line
+	logBudget   = 400_000 // the bytes of HTML that the list of log lines may take
+	rowOverhead = 110     // the bytes of markup that each line adds to its text
 	maxExcerpts = 4
-	maxAnchors  = 60         // maximum number of faults around which lines are kept
+	maxAnchors  = 60         // the maximum number of faults around whose start and end log lines are kept
 	excerptSpan = int64(3e9) // how far from a failure's time the lines of its excerpt may be, in ns
 	logSlices   = 120
 )
@@ -37,7 +37,7 @@ type nodeLogs struct {
 	hasWallClock bool       // whether the run recorded its wall-clock start
 }
 
-// A failure is a point in time that explains the verdict.
+// A failurePoint is a point in time that explains why the run did not pass, such as a violation or the exit of a node.
 type failure struct {
 	title string
 	at    int64
@@ -143,7 +143,7 @@ func (r *runData) failures(res run.Result) (out []failure) {
 	return out[:min(len(out), maxExcerpts)]
 }
 
-// view returns the log section with about budget bytes of lines, or nil if no node logged anything.
+// buildLogView returns the log section with about budget bytes of lines, or nil if no node logged anything.
 func (l *nodeLogs) view(res run.Result, budget int) *logView {
 	if l == nil || len(l.files) == 0 {
 		return nil
@@ -204,7 +204,7 @@ func (l *nodeLogs) selectLines(budget int) (out []logLine) {
 	for _, c := range all {
 		text := escape.Visible(template.HTMLEscapeString(c.Text))
 		budget -= rowOverhead + len(text) + 4*strings.Count(text, "+")
-		if budget < 0 { // the cost includes 4 extra bytes for each "+", which html/template escapes
+		if budget < 0 { // The cost above includes 4 extra bytes for each "+", which html/template escapes.
 			break
 		}
 		out = append(out, c.logLine)

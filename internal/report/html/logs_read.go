@@ -12,8 +12,8 @@ import (
 	"brownout/internal/run/nodelog"
 )
 
-// A priority is the importance of a log line. If the lines exceed the page's size budget, those with the lowest value
-// are kept.
+// A logPriority is the importance of a log line; a lower value is more important. If the lines exceed the page's size
+// budget, those with the lowest values are kept.
 type priority int
 
 const (
@@ -24,7 +24,7 @@ const (
 	prioritySampled               // an evenly spaced sample of the remaining lines
 )
 
-// Bounds on what is kept of each log file.
+// Limits on how much of each log file is kept.
 const (
 	contextLines        = 10   // lines kept on each side of a failure or fault, and at each end of a file
 	maxLinesPerSeverity = 100  // lines kept of each severity from warning up
@@ -37,7 +37,8 @@ const (
 type logLine struct {
 	nodelog.Entry
 	file *logFile
-	// ns since the start of the run; a line without a timestamp inherits the previous line's, for ordering only
+	// at is the time since the start of the run, in ns. A line without a timestamp inherits the time of the previous
+	// line, which is used only for ordering.
 	at           int64
 	sortKey      int64 // sort key among the lines of all files; set by mergeByTime
 	hasTimestamp bool
@@ -49,13 +50,13 @@ type logLine struct {
 type logFile struct {
 	node, name             string
 	totalLines, timedLines int             // lines in the file, and those with a usable timestamp
-	kept                   map[int]logLine // by line number
+	kept                   map[int]logLine // the selected lines, by line number
 	failureLine            int             // number of the line that explains the node's failure; 0 if there is none
 	firstFatalLine         int             // number of the first fatal line; 0 if there is none
 	perSlice               []int           // number of timestamped lines in each time slice
 }
 
-// An anchor is a point in the run around which log lines are kept, with the priority that they get.
+// A logAnchor is a point in time around which log lines are kept, with the priority that those lines get.
 type anchor struct {
 	at       int64
 	priority priority
@@ -87,7 +88,7 @@ func (s *logScanner) scan(fsys fs.FS) error {
 	s.lastTime = int64(s.clock.From)
 	s.contextLeft[priorityWarningOrEnd] = contextLines
 	err := nodelog.Scan(fsys, s.name, s.add)
-	for _, a := range s.anchors { // the remaining anchors are later than the last line
+	for _, a := range s.anchors { // The remaining anchors are later than the last line.
 		s.keepRecent(a.priority)
 	}
 	s.keepRecent(priorityWarningOrEnd)
@@ -140,14 +141,14 @@ func (s *logScanner) add(e nodelog.Entry) {
 	s.recent = append(s.recent[max(len(s.recent)-contextLines+1, 0):], l)
 }
 
-// A line's severity is costly to compute, so it is computed only if the line contains one of these words. Lines with
-// one of fatalWords have an additional allowance, so that a flood of warnings cannot hide a crash.
+// A line's severity is costly to compute, so it is computed only for a limited number of lines that contain one of
+// these words. The limit is higher for lines with one of fatalWords, so that a flood of warnings cannot hide a crash.
 var (
 	fatalWords   = []string{"fatal", "panic", "[ftl", "no space", "corrupt", "out of memory", "outofmemory"}
 	warningWords = []string{"err", "warn", "[wrn", " # ", "fail", "exception", "cannot", "crit", "traceback"}
 )
 
-// classify keeps the line if it is a warning or worse.
+// keepIfSevere keeps the line if it is a warning or worse.
 func (s *logScanner) classify(l logLine) {
 	text := strings.ToLower(l.Text[:min(len(l.Text), 200)])
 	has := func(word string) bool { return strings.Contains(text, word) }

@@ -8,11 +8,11 @@ import (
 	"brownout/internal/run"
 )
 
-// Bounds that keep the page of a long run small and legible.
+// Limits that keep the page of a long run small and legible.
 const (
 	maxListed   = 40  // maximum entries in a list of faults, actions, slowdowns or outages
-	maxLabelled = 60  // maximum number of bands, or of marks, that get labels
-	maxBands    = 500 // sets the time resolution at which unlabelled bands are merged
+	maxLabelled = 60  // the maximum number of time bands, or of marks, that get labels in a chart
+	maxBands    = 500 // determines how close unlabelled time bands must be to be merged
 )
 
 // shortlist returns the maxListed items of lowest rank in their original order, and the number of omitted items.
@@ -30,8 +30,9 @@ func shortlist[T any](items []T, rank func(T) int64) (kept []T, omitted int) {
 	return kept, len(items) - len(kept)
 }
 
-// entryRank ranks a timeline entry for [shortlist]. Entries that were not verified or never recovered come first, then
-// the first repetition of each entry, then the rest by descending recovery time.
+// entryRank ranks a fault, load change or action for [keepMostImportant]; lower ranks are kept first. Entries that were
+// not verified or never recovered come first, then the first repetition of each entry, then the rest by descending
+// recovery time.
 func entryRank(id string, verified bool, recovery int64) int64 {
 	const first = -1 << 62
 	switch {
@@ -47,7 +48,8 @@ func faultRank(f run.Fault) int64 {
 	return entryRank(f.ID, f.Bit == run.BitYes && f.Healed == run.HealedYes && !f.NotBack, f.Recovery)
 }
 
-// entryBands returns a band for each fault, load entry and action. If there are many, they are thinned by [thinBands].
+// entryBands returns a time band for each fault, scheduled load change and operator action. If there are many,
+// [simplifyBands] merges them.
 func entryBands(res run.Result, end int64) []Band {
 	out := []Band{}
 	add := func(start, end int64, text, id string) {
@@ -67,8 +69,8 @@ func entryBands(res run.Result, end int64) []Band {
 	return thinBands(out, seconds(end))
 }
 
-// thinBands returns all unchanged if it has at most maxLabelled bands. Otherwise it drops the labels and merges bands
-// that are too close to distinguish in a chart of length seconds.
+// simplifyBands returns its argument unchanged if there are at most maxLabelled bands. Otherwise it drops the labels
+// and merges bands that are too close to distinguish in a chart that covers length seconds.
 func thinBands(all []Band, length float64) []Band {
 	if len(all) <= maxLabelled {
 		return all
@@ -85,8 +87,8 @@ func thinBands(all []Band, length float64) []Band {
 	return out
 }
 
-// thinMarks drops the exit marks, and then the leader marks, while there are more than maxLabelled marks. A repeated
-// timeline can produce that many. The list of events still has them.
+// dropExcessMarks drops the marks of node exits, and then those of leader changes, while there are more than
+// maxLabelled marks. A repeated timeline can produce that many. The list of events still shows the dropped events.
 func thinMarks(marks []Mark) []Mark {
 	for _, kind := range []string{"exit", "leader"} {
 		if len(marks) > maxLabelled {
@@ -96,8 +98,8 @@ func thinMarks(marks []Mark) []Mark {
 	return marks
 }
 
-// thinLimits replaces a limit that applies to more than maxLabelled periods with one line across all of them. If the
-// limits are recovery deadlines, it drops them instead.
+// simplifyLimits replaces a limit that applies to more than maxLabelled periods with one line across all of them. If
+// the limits are recovery deadlines, it drops them instead.
 func thinLimits(limits []metricLimit) []metricLimit {
 	if len(limits) <= maxLabelled {
 		return limits

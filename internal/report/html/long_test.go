@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// The page must also still list the one repetition that was not verified.
+// The page must stay small, and must still list the one repetition of the fault that was not verified.
 func TestThousandsOfRepetitionsStayUnderOneMegabyte(t *testing.T) {
 	files := loadRecordedRun(t, "pass")
 	res, err := run.ReadResult(files)

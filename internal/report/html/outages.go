@@ -7,7 +7,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// An availability tracks the periods in which operations of one class were due but none succeeded.
+// An outageDetector finds the periods in which operations of one class (reads or writes) were due but none succeeded.
 type availability struct {
 	opClass   string
 	done, due tickSet
@@ -48,7 +48,7 @@ func (m *tickSet) set(ns int64) {
 
 func (m *tickSet) has(i int) bool { return i < m.n && m.bits[i/64]&(1<<(i%64)) != 0 }
 
-// An Outage is an interval in which no operation of a class succeeded.
+// An Outage is an interval in which no read, or no write, succeeded.
 type Outage struct {
 	Start, End int64
 	Text       string

@@ -14,8 +14,8 @@ import (
 // MostBeside is the maximum number of runs that [Beside] can overlay in one chart.
 const MostBeside = 6
 
-// Beside overlays runs, named A, B and so on, on a time axis that is zero at each run's first fault. It also returns
-// messages about data that could not be read.
+// Beside returns charts that overlay the given runs, named A, B and so on, on a time axis that is zero at each run's
+// first fault. It also returns messages about data that could not be read.
 func Beside(runs []fs.FS) (Charts, []string, error) {
 	if len(runs) == 0 || len(runs) > MostBeside {
 		return Charts{}, nil, fmt.Errorf("%d runs: want 1 to %d", len(runs), MostBeside)
@@ -47,7 +47,7 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 				moved := *op
 				moved.Due += shift
 				moved.Return += shift
-				// a later operation would make the timeline widen its slices
+				// Skip operations that return later, because they would make the timeline widen its slices.
 				if moved.Due >= 0 && moved.Return/width < maxSlices {
 					a.timeline.add(&moved)
 				}
@@ -62,7 +62,8 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 		name := runLetter(i)
 		for _, f := range a.result.Faults {
 			b := Band{seconds(f.Start - a.origin), seconds(f.End - a.origin), faultLabel(f), f.ID}
-			if f.End > f.Start && len(data.Faults) > maxLabelled { // thinBands will drop the labels, so skip merging them
+			// simplifyBands will drop the labels, so there is no need to merge them.
+			if f.End > f.Start && len(data.Faults) > maxLabelled {
 				data.Faults = append(data.Faults, b)
 			} else if f.End > f.Start {
 				data.addFault(b, name)
@@ -90,7 +91,7 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 // addFault adds the band of a fault in the run named runName. If another run had the same fault at about the same time,
 // it adds runName to that band's label instead.
 func (c *Charts) addFault(b Band, runName string) {
-	const tolerance = 0.25 // seconds
+	const tolerance = 0.25 // tolerance is in seconds.
 	for i := range c.Faults {
 		names, text, _ := strings.Cut(c.Faults[i].Text, ": ")
 		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < tolerance &&
@@ -123,7 +124,7 @@ func alignAtFirstFault(r *runData) *alignedRun {
 	for _, p := range r.result.Phases {
 		a.end = max(a.end, p.End)
 		a.ops += p.Ops["all"].Response.N
-		if p.Name == "baseline" { // a run without faults is aligned at the end of its baseline
+		if p.Name == "baseline" { // A run without faults is aligned at the end of its baseline.
 			a.origin = p.End
 		}
 	}
@@ -160,7 +161,7 @@ func overlayCharts(all []*alignedRun, before int64) []Chart {
 	for i, a := range all {
 		t := a.timeline
 		done := t.rate("all", func(c *tally) int64 { return c.done })
-		// hide slices that the run covers only in part, which would look like a drop in throughput
+		// Hide the slices that the run covers only in part, which would look like a drop in throughput.
 		for k := range done {
 			if at := int64(k)*t.width - before + a.origin; at < 0 || at+t.width > a.end {
 				done[k] = math.NaN()

@@ -1,7 +1,8 @@
 // Package html renders a run's report.html: one self-contained file with the verdict, its cause and the evidence.
 //
-// It reads only a run's files and judges nothing. The page lists what could not be read and shows the rest. Text is
-// static HTML; charts are embedded data, which the scripts in web draw when they scroll into view.
+// The package only reads a run's files and decides no verdict. The page lists the data that could not be read and shows
+// the rest. Text is static HTML; charts are embedded data, which the scripts in the directory web draw when the charts
+// scroll into view.
 package html
 
 import (
@@ -25,7 +26,7 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// File is the page's name in a run's directory.
+// File is the name of the report file in a run's directory.
 const File = "report.html"
 
 //go:embed web/page.html web/page.css web/uplot
@@ -58,7 +59,7 @@ func Write(dir, path string) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // fails harmlessly after the rename
+	defer os.Remove(f.Name()) // After a successful rename, this fails harmlessly.
 	owner.Give(f)
 	_, err = f.Write(b)
 	if chmodErr := f.Chmod(0o644); err == nil {
@@ -101,7 +102,7 @@ func render(v *view, charts Charts) ([]byte, error) {
 		if err := pageTemplate().Execute(&b, v); err != nil {
 			return nil, fmt.Errorf("render %s: %w", File, err)
 		}
-		out := escape.Visible(b.String()) // the template escapes markup, but not control characters
+		out := escape.Visible(b.String()) // The template escapes markup, but not control characters.
 		if len(out) < maxPageBytes || v.Logs == nil || budget < logBudget/16 {
 			return []byte(out), nil
 		}

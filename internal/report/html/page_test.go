@@ -68,7 +68,7 @@ func TestDamagedRunStillRendersAPage(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				// an empty file is valid if the run ended before anything happened
+				// An empty file is valid if the run ended before anything happened.
 				quiet := what == "empty" && name != run.ResultFile && name != run.ManifestFile
 				if !quiet && !bytes.Contains(b, []byte(name)) {
 					t.Errorf("the page does not name %s", name)

@@ -14,28 +14,30 @@ import (
 	"brownout/internal/run"
 )
 
-// A runData holds the content of a run's small files, as far as they can be read. A page is rendered even for a run
+// A runData holds a run's result, manifest and events, as far as they can be read. A page is rendered even for a run
 // that was cut short or that has a damaged file.
 type runData struct {
-	fsys     fs.FS
-	result   run.Result // reconstructed from the other files, with Schema "", if result.json is unreadable
+	fsys fs.FS
+	// result is reconstructed from the other files if result.json is unreadable. Its Schema is "" in that case.
+	result   run.Result
 	manifest run.Manifest
 	events   []run.Event
 	gaps     gapList
 }
 
-// A Gap is content that is missing from the page.
+// A Gap describes content that is missing from the page because a file could not be read.
 type Gap struct {
 	Lacks string // the missing content
 	Why   string // the file and its error
 }
 
-// missingVerdict describes the gap in the page of a run that has no result.
+// missingVerdict describes the content that is missing from the page of a run without a result file.
 const missingVerdict = "the verdict and its reason; brownout check can compute them"
 
 type gapList []Gap
 
-// add records that err kept the content described by lacks off the page. It does nothing if err is nil.
+// add records that the content described by lacks is missing from the page because of err. It does nothing if err is
+// nil.
 func (g *gapList) add(lacks string, err error) {
 	if err == nil {
 		return
@@ -167,7 +169,7 @@ func forEachOp(fsys fs.FS, visit func(*history.Op)) error {
 	numRead := 0
 	workload := func(op *history.Op) {
 		numRead++
-		if op.Aborted() { // count an aborted transaction as OK, as [history.Table] does
+		if op.Aborted() { // Count an aborted transaction as OK, as [history.Table] does.
 			op = new(*op)
 			op.Outcome = history.OK
 		}
@@ -176,7 +178,7 @@ func forEachOp(fsys fs.FS, visit func(*history.Op)) error {
 		}
 	}
 	var firstErr error
-	// try the spool first: it is five times faster to read
+	// Try the binary history file first, because it is five times faster to read.
 	for _, name := range []string{run.SpoolFile, run.HistoryFile} {
 		err := readHistory(fsys, name, workload)
 		if err == nil {
@@ -186,13 +188,13 @@ func forEachOp(fsys fs.FS, visit func(*history.Op)) error {
 			firstErr = err
 		}
 		if numRead > 0 {
-			break // the other file would repeat the operations that were already visited
+			break // The other file would repeat the operations that were already visited.
 		}
 	}
 	return firstErr
 }
 
-// readHistory reads one history file. If a spool file lacks its end mark, it reads the part that is complete.
+// readHistory reads one history file. If a binary history file was cut short, it reads the part that is complete.
 func readHistory(fsys fs.FS, name string, visit func(*history.Op)) error {
 	err := history.EachInFile(fsys, name, visit)
 	if errors.Is(err, history.ErrTorn) {
@@ -226,7 +228,7 @@ func (r *runData) leaderChangeMarks() (marks []Mark) {
 		}
 		d, err := run.Unpack[run.LeaderData](e)
 		if err != nil {
-			continue // such damage was already reported when the events were read
+			continue // Such damage was already reported when the events were read.
 		}
 		shard := 0
 		shardSuffix := ""

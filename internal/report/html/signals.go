@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A signal is a per-node health metric that the page charts, such as CPU usage or fsync latency.
+// A healthSignal is a per-node health metric that the page charts, such as CPU usage or fsync latency.
 type signal struct {
 	id, title, help     string
 	unit                string
@@ -20,7 +20,7 @@ type signal struct {
 	quietThreshold      float64 // the signal gets no chart if it never exceeds this value
 }
 
-// A derivation is the way in which a signal is computed from telemetry metrics.
+// A derivation is the way in which a [healthSignal] is computed from telemetry metrics.
 type derivation int
 
 const (
@@ -161,9 +161,9 @@ func matchesMetric(pattern, name string) bool {
 		strings.HasSuffix(name, after))
 }
 
-// rows returns a row for each signal, with a chart for each node. The charts of a row share one scale. Two kinds of
-// signal get no row, and only their titles are returned: quiet ones stayed negligible, and unknown ones were not
-// measured for this target.
+// signalRows returns a row for each signal, with a chart for each node. The charts of a row share one scale. Some
+// signals get no row, and only their titles are returned: quiet lists the signals that stayed negligible, and unknown
+// lists those that were not measured for this target.
 func (t *nodeMetrics) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
 	x := make(Numbers, 0, maxSignalSlices)
 	n := 0
@@ -173,7 +173,8 @@ func (t *nodeMetrics) rows() (rows []Row, charts []Chart, quiet, unknown []strin
 	for i := range n {
 		x = append(x, seconds(int64(i)*t.sliceWidth+t.sliceWidth/2))
 	}
-	measured := map[string]bool{} // by title; if two signals share a title, the first with data is used
+	// measured is keyed by title. If two signals share a title, the first one with data is used.
+	measured := map[string]bool{}
 	for _, s := range signals {
 		if measured[s.title] {
 			continue
@@ -259,7 +260,7 @@ func (t *nodeMetrics) signalValues(s signal, node string, n int) Numbers {
 			case i < len(per) && per[i].increase > 0:
 				out[i] = g.increase / per[i].increase
 			case g.increase > 0:
-				out[i] = g.increase // a call is still in progress and not yet counted, so show its time so far
+				out[i] = g.increase // A call is still in progress and not yet counted, so show its time so far.
 			}
 		}
 	}

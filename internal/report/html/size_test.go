@@ -17,7 +17,7 @@ import (
 )
 
 // BenchmarkMake renders the page of a run with a million operations in 100 s. It covers both history formats, and the
-// spool together with the nodes' trace records. The goal is 3 s and a page of at most 500 KB.
+// binary format together with the nodes' trace records. The goal is 3 s and a page of at most 500 KB.
 func BenchmarkMake(b *testing.B) {
 	for _, tt := range []struct {
 		history string
@@ -67,7 +67,7 @@ func syntheticOp(i int64) history.Op {
 
 const numSyntheticOps = int64(1_000_000)
 
-// TestMillionOperationsStayUnderOneMegabyte also uses 25 nodes, with large logs that grow fivefold when escaped.
+// The run also has 25 nodes, with large logs that grow fivefold when escaped.
 func TestMillionOperationsStayUnderOneMegabyte(t *testing.T) {
 	if testing.Short() {
 		t.Skip("renders megabytes of logs")

@@ -13,14 +13,14 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A category groups the stages of package trace for the charts.
+// A stageCategory groups related stages of a traced request, such as all network stages, for the charts.
 type category struct {
 	Name, Help string
 	stages     []string // names or name prefixes of the stages in this category
 }
 
-// categories lists the stage categories in matching order. "stalled" comes first, because a stall occurs within another
-// stage and would otherwise match that stage's category.
+// stageCategories lists the categories in the order in which they are matched. "stalled" comes first, because a stall
+// occurs within another stage and would otherwise match that stage's category.
 var categories = []category{
 	{
 		"stalled", "the process was stopped or waited for a CPU",
@@ -47,7 +47,7 @@ var categories = []category{
 	{"not recorded", "not covered by any trace record", []string{trace.Unseen}},
 }
 
-// categoryColours holds the palette index in page.css for each entry of categories.
+// categoryColours holds the palette index in page.css for each entry of stageCategories.
 var categoryColours = []int{7, 6, 5, 4, 3, 0, 2, 1, 8, 9, 10}
 
 // categoryOf returns the index of a stage's category.
@@ -62,7 +62,7 @@ func categoryOf(stage string) int {
 	return len(categories) - 1
 }
 
-// A Journey is the waterfall of one request.
+// A Journey is a waterfall diagram that shows the stages of one request as bars along a time axis.
 type Journey struct {
 	Title string
 	// What is the caption below the title.
@@ -180,7 +180,7 @@ func stageCharts(traces []*trace.Story, end int64) (charts []Chart) {
 			all += w
 		}
 		for k, s := range categories {
-			if categoryTotals[k] > all/200 { // a category below 0.5 % would be invisible
+			if categoryTotals[k] > all/200 { // A category below 0.5 % of the total would be invisible.
 				c.Lines = append(c.Lines, Line{Text: s.Name, Values: sums[k], Colour: categoryColours[k]})
 			}
 		}

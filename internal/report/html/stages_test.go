@@ -41,7 +41,7 @@ func TestStagesAddUpToTheLatency(t *testing.T) {
 			for _, l := range charts[i].Lines {
 				sum += l.Values[at]
 			}
-			// allow 1 %, because the chart omits categories that are too small to see
+			// Allow an error of 1 %, because the chart omits categories that are too small to see.
 			if math.Abs(sum-want) > 0.01*want {
 				t.Errorf("%s: at %v s the stages add up to %v ns, want %v", charts[i].ID, charts[i].X[at], sum, want)
 			}

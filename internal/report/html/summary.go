@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A Summary is a run's entry in the list of runs, read from its small files only.
+// A Summary is a run's entry in the list of runs. It is built from the run's result and manifest only.
 type Summary struct {
 	Run      string   `json:"run"` // name of the run's directory
 	Scenario string   `json:"scenario"`
@@ -22,7 +22,7 @@ type Summary struct {
 	Notes    []string `json:"notes,omitempty"` // warnings, the target's guarantee, and skipped checks
 	Cause    string   `json:"cause"`
 	Factor   float64  `json:"factor"` // p99 in the fault phase divided by the baseline's; 0 if unknown
-	Lacks    []string `json:"lacks"`  // missing data, with reasons
+	Lacks    []string `json:"lacks"`  // descriptions of the data that could not be read, with the reasons
 }
 
 // Values of Summary.Verdict for runs without a verdict.

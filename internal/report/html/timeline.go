@@ -15,8 +15,8 @@ const allKinds history.Kind = "all"
 // maxKinds is how many kinds of operation are counted separately; further ones count only in the total.
 const maxKinds = 16
 
-// kindIndex returns the index of a kind's tally in a timeSlice, and registers the kind if it is new. Index 0 is the
-// total, which also takes the kinds beyond maxKinds.
+// kindIndex returns the index of a kind's counts in a timeSlice, and registers the kind if it is new. Index 0 holds the
+// total, which also counts the kinds beyond maxKinds.
 func (t *timeline) kindIndex(k history.Kind) int {
 	i := slices.Index(t.kinds, k)
 	if i < 0 && len(t.kinds) < maxKinds && k != allKinds {
@@ -29,10 +29,12 @@ func (t *timeline) kindIndex(k history.Kind) int {
 // Limits on the width and number of a timeline's slices.
 const (
 	initialSliceWidth = int64(1e6) // initial width of a slice, in ns
-	maxSlices         = 512        // limit while operations are added; beyond it, adjacent slices are merged
+	maxSlices         = 512        // the most slices while operations are added; beyond it, adjacent slices are merged
 	maxDrawnSlices    = 260
-	minOpsPerSlice    = 40 // finish merges slices until they average this many operations, but keeps at least minDrawnSlices
-	minDrawnSlices    = 30
+	// [timeline.finish] merges slices until they average minOpsPerSlice operations, but keeps at least minDrawnSlices
+	// slices.
+	minOpsPerSlice = 40
+	minDrawnSlices = 30
 )
 
 // A timeline counts operations and their latencies in time slices of equal width. It need not know the length of the
@@ -41,16 +43,17 @@ const (
 type timeline struct {
 	width  int64
 	slices []timeSlice
-	kinds  []history.Kind // in order of appearance
+	kinds  []history.Kind // the kinds of operation, in order of first appearance
 
-	background []history.Kind // the entries of kinds that the total excludes
+	background []history.Kind // the kinds of operation that the total excludes
 	timeout    int64          // operation timeout in ns; 0 if it is unknown
 }
 
-// A timeSlice holds the tallies of one interval of the run: the total at index 0, then one for each kind of operation.
+// A timeSlice holds the operation counts of one interval of the run: the total at index 0, then one entry for each kind
+// of operation.
 type timeSlice [1 + maxKinds]tally
 
-// A tally counts the operations of one kind that were due in one time slice.
+// An opCounts counts the operations of one kind that were due in one time slice, and records their latencies.
 type tally struct {
 	due           int64
 	done          int64 // operations that returned OK within the slice, whenever they were due
@@ -158,7 +161,7 @@ func (t *timeline) finish() {
 	t.computeTotals()
 }
 
-// computeTotals adds the tallies of all kinds, except background kinds, to each slice's total.
+// computeTotals adds the counts of all kinds, except background kinds, to each slice's total.
 func (t *timeline) computeTotals() {
 	for i := range t.slices {
 		sum := &t.slices[i][0]
@@ -223,7 +226,7 @@ func bucketStart(bucket int) int64 {
 	return int64(bucket-shift<<bucketBits) << shift
 }
 
-// quantile returns the q-quantile of the latencies in ns, by nearest rank. It returns NaN if the tally is empty.
+// quantile returns the q-quantile of the latencies in ns, by nearest rank. It returns NaN if no operation was counted.
 func (c *tally) quantile(q float64) float64 {
 	if c.due == 0 {
 		return math.NaN()

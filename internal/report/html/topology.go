@@ -14,7 +14,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Bounds and sizes of the diagrams; lengths are in SVG units.
+// Limits and sizes of the topology diagrams. Lengths are in SVG units.
 const (
 	maxDiagrams   = 12  // maximum number of diagrams that show a single fault
 	maxTotalLinks = 900 // maximum number of links in all single-fault diagrams together
@@ -26,7 +26,7 @@ const (
 	clientNode    = "client"
 )
 
-// A diagram shows the nodes in a ring, the links between them, and the faults on both.
+// A topologyDiagram shows the nodes in a ring, the links between them, and the faults on both.
 type diagram struct {
 	Title, Note   string
 	Width, Height float64
@@ -36,13 +36,13 @@ type diagram struct {
 	Tags          []box // labels with fault ids, placed on the links
 }
 
-// A box is a label with its centre and size.
+// A labelBox is a rectangular label, given by its centre and its size.
 type box struct {
 	X, Y, W, H float64
 	Text       string
 }
 
-// A nodeBox is a node with the ids of its faults.
+// A nodeBox is the box of one node in a topology diagram, with the ids of the node's faults.
 type nodeBox struct {
 	box
 	Name, Faults, Class string
@@ -85,7 +85,7 @@ func (r *runData) nodeNames() (names []string) {
 			names = append(names, e.Node)
 		}
 	}
-	dirs, _ := fs.ReadDir(r.fsys, run.NodesDir) // the directories may be missing from a copied run
+	dirs, _ := fs.ReadDir(r.fsys, run.NodesDir) // Ignore the error: the directories may be missing from a copied run.
 	for _, d := range dirs {
 		if d.IsDir() {
 			names = append(names, d.Name())
@@ -112,13 +112,14 @@ func (r *runData) diagrams() (out []diagram, omitted int) {
 		return nil, 0
 	}
 	names = append([]string{clientNode}, names...)
-	moved := map[string][]string{} // by fault id, the nodes to which the fault moved when it followed a role
+	// moved maps a fault's id to the nodes to which the fault moved when it followed a role such as the leader.
+	moved := map[string][]string{}
 	for _, e := range r.events {
 		if e.Type == run.FaultChanged {
 			moved[e.Fault] = append(moved[e.Fault], e.Nodes...)
 		}
 	}
-	// faults has only first repetitions; entries has every repetition, under the first one's id
+	// faults holds only the first repetition of each fault. entries holds every repetition, under the id of the first.
 	var faults, entries []run.Fault
 	for _, f := range r.result.Faults {
 		if f.End <= f.Start {
@@ -192,7 +193,8 @@ func layOutTopology(names []string, faults []run.Fault, leaders map[int]string) 
 	for i, name := range names {
 		b := nodeBox{Name: name, Faults: idsLabel(onNode[i]), Class: "node"}
 		b.Text = name
-		if utf8.RuneCountInString(name) > maxNameLength { // abbreviate the middle: the number at the end distinguishes nodes
+		// Abbreviate the middle of the name, because the number at its end distinguishes the nodes.
+		if utf8.RuneCountInString(name) > maxNameLength {
 			runes := []rune(name)
 			b.Text = string(runes[:maxNameLength-4]) + "…" + string(runes[len(runes)-3:])
 		}
@@ -238,7 +240,7 @@ func idsLabel(ids []string) string {
 	return strings.Join(ids, " ")
 }
 
-// arrange puts the boxes on the smallest ring on which none overlap, with the first on the left.
+// arrangeInRing puts the boxes on the smallest ring on which none overlap, with the first box on the left.
 func (d *diagram) arrange() {
 	for radius, crowded := 78.0, true; crowded; radius *= 1.03 {
 		crowded = false
@@ -261,7 +263,7 @@ func (d *diagram) arrange() {
 	}
 }
 
-// connect draws the links, and labels each faulty one where its label overlaps no other.
+// drawLinks draws the links, and labels each faulty link at a position where its label overlaps no other.
 func (d *diagram) connect() {
 	var mesh strings.Builder
 	var taken []box

@@ -17,12 +17,12 @@ import (
 	"brownout/internal/stats"
 )
 
-// A view is the data of the page template.
+// A pageView is the data that the page template renders.
 type view struct {
 	// Policy is the page's Content Security Policy.
 	Policy         string
 	Style, Program template.HTML
-	// Data is the chart data, as encodeCharts encodes it.
+	// Data is the chart data in the encoding of [encodeCharts].
 	Data string
 	Gaps []Gap
 
@@ -47,11 +47,11 @@ type view struct {
 	Conflicts  []Conflict
 	Outages    []Outage
 	Summarized bool     // whether only mean latencies are known
-	Spreads    []string // ids of the latency distribution charts
+	Spreads    []string // the ids of the latency distribution charts
 	Rows       []Row
-	// Quiet holds the titles of the signals that stayed negligible on all nodes.
+	// Quiet holds the titles of the node health metrics that stayed negligible on all nodes.
 	Quiet []string
-	// Unknown holds the titles of the signals that were not measured for this target.
+	// Unknown holds the titles of the node health metrics that were not measured for this target.
 	Unknown []string
 	// Stages holds the ids of the request stage charts.
 	Stages    []string
@@ -72,7 +72,7 @@ type view struct {
 
 	About    scenarioInfo
 	Diagrams []diagram
-	Medians  [][]string // latency by fault and operation, under a header row
+	Medians  [][]string // a table of the median latency by fault and operation, with a header row
 	Errors   bool       // whether any operation failed, was late or has an unknown outcome
 	Events   []eventRow
 	Logs     *logView
@@ -112,8 +112,8 @@ func (v *view) Has(id string) bool {
 	return slices.ContainsFunc(v.Sections(), func(s section) bool { return s.ID == id })
 }
 
-// During returns the ids of the faults, load entries and actions that overlap a slowdown by more than half of the
-// shorter of the two.
+// During returns the ids of the faults, load changes and actions that were active during the slowdown t. Such an entry
+// overlaps t by more than half of its own length or of the length of t, whichever is shorter.
 func (v *view) During(t run.SlowTime) string {
 	var ids []string
 	add := func(id string, start, end int64) {
@@ -162,11 +162,11 @@ var templateFuncs = template.FuncMap{
 	"evidence": furtherEvidence,
 	"compared": hasBaseline,
 	"effect":   text.Effect,
-	// older results store a stage's increase instead of its two values
+	// Results of older versions store a stage's increase instead of its values before and during the slowdown.
 	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") },
 }
 
-// furtherEvidence returns a suspect's evidence that the table of its signals does not already show.
+// furtherEvidence returns the evidence for a suspected cause that the table of its metrics does not already show.
 func furtherEvidence(s run.Suspect) []string {
 	return slices.DeleteFunc(slices.Clone(s.Evidence), func(text string) bool {
 		return slices.ContainsFunc(s.Signals, func(sig run.Signal) bool { return strings.HasSuffix(text, sig.Why) })
@@ -251,7 +251,7 @@ func (r *runData) buildView() (*view, Charts) {
 		Notes: text.Notes(res), Measured: text.Measured(res), Summarized: text.Summarized(res),
 	}
 	if c := res.Recovery; res.Verdict == run.Violation && c != nil && c.Class == run.Recovered {
-		v.Recovered = nil // the latency recovered but the data did not, so "recovered" would mislead
+		v.Recovered = nil // The latency recovered but the data did not, so "recovered" would mislead.
 	}
 	v.Worst, v.Others = worstSlowdown(res.Diagnosis.Slow, res.Diagnosis.Text)
 	v.Others, v.Omitted.Slowdowns = shortlist(v.Others, func(t run.SlowTime) int64 { return t.Start - t.End })
@@ -288,7 +288,7 @@ func (r *runData) buildView() (*view, Charts) {
 		gapText: "some or all client operations",
 		compute: func() error { return forEachOp(r.fsys, c.add) },
 	}
-	if end == 0 { // without phases, only the operations show how long the run was
+	if end == 0 { // Without phases, only the operations show how long the run was.
 		r.runTasks(historyTask)
 		historyTask = &pageTask{compute: func() error { return nil }}
 		end = int64(len(c.timeline.slices)) * c.timeline.width
@@ -298,7 +298,7 @@ func (r *runData) buildView() (*view, Charts) {
 	var threads []Chart
 	r.runTasks(historyTask,
 		&pageTask{gapText: "some or all node metrics", compute: func() (err error) {
-			if end > 0 { // a run of zero length has nothing to chart
+			if end > 0 { // A run of zero length has nothing to chart.
 				nodes, err = readNodeMetrics(r.fsys, end)
 			}
 			return err
@@ -309,7 +309,7 @@ func (r *runData) buildView() (*view, Charts) {
 		}},
 		&pageTask{gapText: "the time account of the nodes", compute: func() error {
 			if end > 0 {
-				// other tasks report damage to the same files
+				// Ignore the error: other tasks report damage to the same files.
 				accounts, _ := diagnose.Timeline(r.fsys, accountWindowCount(end))
 				v.Threads, threads = accountCharts(accounts)
 			}
@@ -339,7 +339,7 @@ func (r *runData) buildView() (*view, Charts) {
 	v.Charted = len(c.timeline.slices) > 0
 	v.Outages, v.Omitted.Outages = shortlist(slices.Concat(c.writes.outages(), c.reads.outages()),
 		func(o Outage) int64 { return o.Start - o.End })
-	data := Charts{ // use empty lists instead of nil, so that the JSON has no null
+	data := Charts{ // Use empty lists instead of nil, so that the JSON has no null.
 		End: seconds(end), Phases: []Band{}, Faults: entryBands(res, end), Marks: append([]Mark{}, r.marks()...),
 		Charts: clientCharts(res, c.timeline),
 	}
