@@ -38,10 +38,10 @@ var stateStyles = map[run.State]struct {
 
 // threadTimeWindowCount returns the number of time windows in the thread-time charts of a run that ends at end. Windows
 // are kept at least 400 ms long where possible, so that each spans several telemetry samples.
-func accountWindowCount(end int64) int { return int(min(max(end/4e8, 2), 80)) }
+func threadTimeWindowCount(end int64) int { return int(min(max(end/4e8, 2), 80)) }
 
-// accountCharts returns a stacked chart of thread time for each node. All charts share one scale.
-func accountCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
+// threadTimeCharts returns a stacked chart of thread time for each node. All charts share one scale.
+func threadTimeCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
 	var x Numbers
 	times := map[string]map[run.State]Numbers{} // thread time in each window, by node and state
 	shown := map[run.State]bool{}
@@ -81,17 +81,17 @@ func accountCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
 }
 
 // A latencyBreakdown shows how the mean latency of requests in one time window divides among nodes and states.
-type requestTime struct {
+type latencyBreakdown struct {
 	Title, Note string
 	Steps       []Bar
 	Links       []run.LinkAccount // the slowest links, at most maxBreakdownRows
 }
 
-// maxAccountRows is the maximum number of latency parts, and of links, that are listed for a window.
-const maxAccountRows = 8
+// maxBreakdownRows is the maximum number of latency parts, and of links, that are listed for a window.
+const maxBreakdownRows = 8
 
-// requestTimes returns the latency breakdowns of a diagnosis in time order. All bars share one scale.
-func requestTimes(accounts []run.Account, phases []run.Phase) (out []requestTime) {
+// latencyBreakdowns returns the latency breakdowns of a diagnosis in time order. All bars share one scale.
+func latencyBreakdowns(accounts []run.Account, phases []run.Phase) (out []latencyBreakdown) {
 	longest := 0.0
 	for _, a := range accounts {
 		longest = max(longest, a.Latency)
@@ -100,7 +100,7 @@ func requestTimes(accounts []run.Account, phases []run.Phase) (out []requestTime
 		if len(a.Parts) == 0 {
 			continue
 		}
-		t := requestTime{
+		t := latencyBreakdown{
 			Title: fmt.Sprintf("%s, %s to %s", windowName(a, phases), text.At(a.Start), text.At(a.End)),
 			Note: fmt.Sprintf("%s took %s on average; %.0f/s offered, %.0f/s served", a.Of,
 				quantity.Time(int64(a.Latency)), a.Offered, a.Served),
@@ -121,7 +121,7 @@ func requestTimes(accounts []run.Account, phases []run.Phase) (out []requestTime
 		}
 		t.Links = slices.SortedStableFunc(slices.Values(a.Links), func(a, b run.LinkAccount) int {
 			return cmp.Compare(b.Delay+b.Queue, a.Delay+a.Queue)
-		})[:min(len(a.Links), maxAccountRows)]
+		})[:min(len(a.Links), maxBreakdownRows)]
 		out = append(out, t)
 	}
 	return out
@@ -136,7 +136,7 @@ const otherStates run.State = "other"
 func mergeSmallParts(all []run.Part) (rows []run.Part) {
 	rest := run.Part{State: otherStates}
 	for _, p := range all {
-		if len(rows) < maxAccountRows && p.Share >= 0.005 {
+		if len(rows) < maxBreakdownRows && p.Share >= 0.005 {
 			rows = append(rows, p)
 			continue
 		}

@@ -42,7 +42,7 @@ func (c *clientStats) addBackground(fsys fs.FS, kinds []history.Kind, end int64)
 		k := t.kindIndex(kinds[i])
 		t.sliceAt(op.Due)[k].record(max(op.Return-op.Due, 0))
 		if op.Outcome == history.OK && op.Return < end {
-			t.sliceAt(op.Return)[k].done++
+			t.sliceAt(op.Return)[k].completed++
 		}
 		c.medians.add(&history.Op{Kind: kinds[i], Due: op.Due, Return: op.Return})
 	})

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestDeliveryIsChartedButExcludedFromTotals(t *testing.T) {
+func TestMessageDeliveryLatencyIsChartedButExcludedFromTotals(t *testing.T) {
 	line := newTimeline()
 	line.background = backgroundKinds(run.Result{}, "watch")
 	line.add(&history.Op{Kind: history.Put, Outcome: history.OK, Return: 10})

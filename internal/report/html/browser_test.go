@@ -17,8 +17,8 @@ import (
 // hostileMarkup is user-supplied text that every part of the page must escape.
 const hostileMarkup = `</script></div><img src="x" onerror="alert(1)"><b>&amp;`
 
-// TestExternalPagesInABrowser opens generated pages in Chromium and runs the checks in web/test/browser.js.
-func TestExternalPagesInABrowser(t *testing.T) {
+// TestExternalReportPagesPassChecksInABrowser opens generated pages in Chromium and runs the checks in web/test/browser.js.
+func TestExternalReportPagesPassChecksInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}
@@ -166,7 +166,7 @@ func addTelemetry(t *testing.T, files fstest.MapFS) {
 }
 
 // addRequestTraces adds stage charts and a waterfall to a view, as if the nodes had traced requests.
-func addRequestTraces(v *view, charts *Charts) {
+func addRequestTraces(v *pageView, charts *Charts) {
 	traces := sampleTraces()
 	for _, c := range stageCharts(traces, 5e9) {
 		v.Stages = append(v.Stages, c.ID)

@@ -56,14 +56,14 @@ func layOutCallGraph(g *run.CallGraph) *callDiagram {
 	for _, e := range g.Edges {
 		t.totalAdded += e.Added
 	}
-	t.place(t.newBox(g.Nodes[0].Name, 1), true)
+	t.placeBox(t.newBox(g.Nodes[0].Name, 1), true)
 	t.Omitted = len(g.Edges) + 1 - len(t.Boxes)
 	return t
 }
 
 // placeBox adds a box to the diagram and, if descend is set, also the boxes of its callees. The branch that added the
 // most latency comes first.
-func (t *callDiagram) place(box calleeBox, descend bool) {
+func (t *callDiagram) placeBox(box calleeBox, descend bool) {
 	t.Boxes = append(t.Boxes, box)
 	t.Width = max(t.Width, box.X+callBoxWidth+1)
 	edges := t.edgesFrom(box.Name)
@@ -83,7 +83,7 @@ func (t *callDiagram) place(box calleeBox, descend bool) {
 		next.Calls = callLabel(e)
 		next.LinkAdded = t.addedLatencyLabel("link", e.Added)
 		next.SlowLink = e.Added > highlightShare*t.totalAdded
-		t.place(next, t.isTreeEdge(e))
+		t.placeBox(next, t.isTreeEdge(e))
 	}
 }
 

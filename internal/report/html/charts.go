@@ -110,24 +110,24 @@ func formatFourDigits(v float64) string {
 func seconds(ns int64) float64 { return math.Round(float64(ns)/1e6) / 1e3 }
 
 // A latencyCurve identifies a latency line in a chart, such as the p99 of puts. An expectation can set a limit on it.
-type curve struct {
+type latencyCurve struct {
 	quantile string // a percentile such as p99, or max or mean
 	kind     string // kind of operation, or "all"
 }
 
 // String returns the curve's name as it is written in an expectation.
-func (c curve) String() string { return strings.TrimSuffix(c.quantile+"("+c.kind+")", "(all)") }
+func (c latencyCurve) String() string { return strings.TrimSuffix(c.quantile+"("+c.kind+")", "(all)") }
 
 // maxCurves is the number of latency lines that a reader can still distinguish in one chart.
 const maxCurves = 6
 
 // clientCharts returns the charts of client metrics: latency, throughput, errors and the heat map.
 func clientCharts(r run.Result, t *timeline) []Chart {
-	limits := limitsOf(r, t)
+	limits := expectationLimits(r, t)
 	kinds := slices.Clone(t.kinds)
-	var curves []curve
+	var curves []latencyCurve
 	for _, l := range limits {
-		if l.curve != (curve{}) && !slices.Contains(curves, l.curve) && len(curves) < maxCurves {
+		if l.curve != (latencyCurve{}) && !slices.Contains(curves, l.curve) && len(curves) < maxCurves {
 			curves = append(curves, l.curve)
 		}
 		if k := history.Kind(cmp.Or(l.curve.kind, l.throughputKind)); k != "" && !slices.Contains(kinds, k) {
@@ -135,33 +135,33 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		}
 	}
 	if text.Summarized(r) {
-		curves = []curve{{metric.Mean, "all"}}
+		curves = []latencyCurve{{metric.Mean, "all"}}
 	} else if len(curves) == 0 {
-		curves = []curve{{"p50", "all"}, {"p99", "all"}}
+		curves = []latencyCurve{{"p50", "all"}, {"p99", "all"}}
 	}
 	delivery := string(history.Delivery)
 	if slices.Contains(t.kinds, history.Delivery) &&
-		!slices.ContainsFunc(curves, func(c curve) bool { return c.kind == delivery }) {
-		curves = append(curves, curve{"p99", delivery})
+		!slices.ContainsFunc(curves, func(c latencyCurve) bool { return c.kind == delivery }) {
+		curves = append(curves, latencyCurve{"p99", delivery})
 	}
 	x := t.midpoints()
 	colours := operationColours(kinds)
 	response := Chart{ID: "response", Unit: "ns", Over: "time", Log: true, Names: true, X: x}
 	drawn := map[string]int{}
 	for _, c := range curves {
-		line := Line{Text: c.String(), Colour: colours[c.kind], Dash: drawn[c.kind], Values: t.quantiles(c)}
+		line := Line{Text: c.String(), Colour: colours[c.kind], Dash: drawn[c.kind], Values: t.latencies(c)}
 		response.Lines = append(response.Lines, line)
 		drawn[c.kind]++
 	}
-	done := func(c *tally) int64 { return c.done }
+	done := func(c *opCounts) int64 { return c.completed }
 	rate := Chart{ID: "throughput", Unit: "per_s", Over: "time", X: x, Lines: []Line{
-		{Text: "successful", Colour: totalColour, Values: t.rate("all", done)},
-		{Text: "requested", Colour: slate, Dash: 1, Values: t.rate("all", func(c *tally) int64 { return c.due })},
+		{Text: "successful", Colour: totalColour, Values: t.ratePerSecond("all", done)},
+		{Text: "requested", Colour: slate, Dash: 1, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.due })},
 	}}
 	errors := Chart{ID: "errors", Unit: "per_s", Over: "time", X: x, Top: 1, Lines: []Line{
-		{Text: "failed", Colour: brown, Values: t.rate("all", func(c *tally) int64 { return c.fail })},
-		{Text: "unknown outcome", Colour: purple, Values: t.rate("all", func(c *tally) int64 { return c.unknown })},
-		{Text: "late", Colour: slate, Values: t.rate("all", func(c *tally) int64 { return c.late })},
+		{Text: "failed", Colour: brown, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.fail })},
+		{Text: "unknown outcome", Colour: purple, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.unknown })},
+		{Text: "late", Colour: slate, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.late })},
 	}}
 	if r.Load.Tool != nil {
 		// Drop the line of the requested rate, because an external load tool's schedule is unknown.
@@ -174,9 +174,9 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 			rate.Limits = append(rate.Limits, l.Limit)
 			if !slices.ContainsFunc(rate.Lines, func(line Line) bool { return line.Colour == l.Colour }) {
 				rate.Lines = append(rate.Lines,
-					Line{Text: l.throughputKind, Colour: l.Colour, Values: t.rate(l.throughputKind, done)})
+					Line{Text: l.throughputKind, Colour: l.Colour, Values: t.ratePerSecond(l.throughputKind, done)})
 			}
-		case slices.Contains(curves, l.curve) || l.curve == curve{}:
+		case slices.Contains(curves, l.curve) || l.curve == latencyCurve{}:
 			response.Limits = append(response.Limits, l.Limit)
 		}
 	}
@@ -185,40 +185,40 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		if slices.Contains(t.background, kind) {
 			continue
 		}
-		c := curve{"p50", string(kind)}
+		c := latencyCurve{"p50", string(kind)}
 		if kind == history.IntervalMean {
-			c = curve{metric.Mean, "all"}
+			c = latencyCurve{metric.Mean, "all"}
 		}
-		heat.Lines = append(heat.Lines, Line{Text: c.String(), Colour: colours[c.kind], Values: t.quantiles(c)})
+		heat.Lines = append(heat.Lines, Line{Text: c.String(), Colour: colours[c.kind], Values: t.latencies(c)})
 	}
 	return []Chart{response, rate, errors, heat}
 }
 
 // ratePerSecond returns, for each time slice, the value of count divided by the slice's width in seconds.
-func (t *timeline) rate(kind string, count func(*tally) int64) Numbers {
-	return t.mapSlices(kind, func(c *tally) float64 { return float64(count(c)) / t.sliceSeconds() })
+func (t *timeline) ratePerSecond(kind string, count func(*opCounts) int64) Numbers {
+	return t.mapSlices(kind, func(c *opCounts) float64 { return float64(count(c)) / t.sliceSeconds() })
 }
 
 func (t *timeline) sliceSeconds() float64 { return float64(t.width) / 1e9 }
 
 // latencies returns the value of a latency curve (a percentile, the maximum or the mean) in each time slice.
-func (t *timeline) quantiles(c curve) Numbers {
+func (t *timeline) latencies(c latencyCurve) Numbers {
 	q, ok := metric.Metric{Name: c.quantile}.Quantile()
 	if !ok {
 		// The curve is the mean, which is NaN in a slice without operations.
-		return t.mapSlices(c.kind, func(s *tally) float64 { return float64(s.total) / float64(s.due) })
+		return t.mapSlices(c.kind, func(s *opCounts) float64 { return float64(s.totalLatency) / float64(s.due) })
 	}
-	return t.mapSlices(c.kind, func(s *tally) float64 { return s.quantile(q) })
+	return t.mapSlices(c.kind, func(s *opCounts) float64 { return s.quantile(q) })
 }
 
 // mapSlices applies f to the counts of one kind of operation in each time slice, and returns the results.
-func (t *timeline) mapSlices(kind string, f func(*tally) float64) Numbers {
+func (t *timeline) mapSlices(kind string, f func(*opCounts) float64) Numbers {
 	out := make(Numbers, len(t.slices))
 	for i := range t.slices {
 		if k := slices.Index(t.kinds, history.Kind(kind)) + 1; k > 0 || kind == string(allKinds) {
 			out[i] = f(&t.slices[i][k])
 		} else {
-			out[i] = f(&tally{})
+			out[i] = f(&opCounts{})
 		}
 	}
 	return out
@@ -227,13 +227,13 @@ func (t *timeline) mapSlices(kind string, f func(*tally) float64) Numbers {
 // A metricLimit is the limit of an expectation, together with the chart line to which it applies.
 type metricLimit struct {
 	Limit
-	curve          curve  // the latency curve, for a limit on latency
-	throughputKind string // the kind of operation, for a limit on throughput
+	curve          latencyCurve // the latency curve, for a limit on latency
+	throughputKind string       // the kind of operation, for a limit on throughput
 }
 
-// limitsOf returns the expectations' limits that can be drawn on a time chart. A limit that is relative to another
+// expectationLimits returns the expectations' limits that can be drawn on a time chart. A limit that is relative to another
 // phase, such as "3x baseline", is converted to an absolute value.
-func limitsOf(r run.Result, t *timeline) (out []metricLimit) {
+func expectationLimits(r run.Result, t *timeline) (out []metricLimit) {
 	n := metricSource(r)
 	for _, e := range r.Expectations {
 		s, err := expect.Of(e, r)
@@ -256,10 +256,10 @@ func limitsOf(r run.Result, t *timeline) (out []metricLimit) {
 					deadlines = append(deadlines, b)
 				}
 			}
-			out = append(out, thinLimits(deadlines)...)
+			out = append(out, simplifyLimits(deadlines)...)
 			continue
 		case timed || s.Metric.Name == metric.Mean:
-			b.curve = curve{s.Metric.Name, kind}
+			b.curve = latencyCurve{s.Metric.Name, kind}
 		case s.Metric.Name == "throughput":
 			b.throughputKind = kind
 		default:
@@ -281,7 +281,7 @@ func limitsOf(r run.Result, t *timeline) (out []metricLimit) {
 			b.Start, b.End = seconds(sp.Start), seconds(sp.End)
 			lines = append(lines, b)
 		}
-		out = append(out, thinLimits(lines)...)
+		out = append(out, simplifyLimits(lines)...)
 	}
 	return out
 }
@@ -331,7 +331,7 @@ func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bo
 	}
 	value, stored := storedValues[s.Metric.Name]
 	if !stored { // A result stores only the common percentiles, so compute other percentiles from the timeline.
-		value = t.sumOverPhase(phases[i]).quantiles(curve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]
+		value = t.sumOverPhase(phases[i]).latencies(latencyCurve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]
 	}
 	value *= s.Limit.Ratio.Factor()
 	return value, ok && value > 0

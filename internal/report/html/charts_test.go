@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestLimitsAreDrawnOverTheirPeriods(t *testing.T) {
+func TestExpectationThresholdsAreDrawnOverThePeriodsTheyApplyTo(t *testing.T) {
 	r := run.Result{
 		Phases: []run.Phase{
 			{Name: "baseline", Start: 0, End: 5e9, Ops: map[string]run.Ops{
@@ -48,7 +48,7 @@ func TestLimitsAreDrawnOverTheirPeriods(t *testing.T) {
 		{"of another version", 0, 0, 0, ""},
 	} {
 		r.Expectations = []run.Expectation{{Text: tt.text, Line: 7}}
-		got := limitsOf(r, line)
+		got := expectationLimits(r, line)
 		if tt.shown == "" {
 			if len(got) > 0 {
 				t.Errorf("%s: %+v", tt.text, got)
@@ -62,15 +62,15 @@ func TestLimitsAreDrawnOverTheirPeriods(t *testing.T) {
 	}
 }
 
-func TestNumbersMarshalWithFourDigits(t *testing.T) {
+func TestChartNumbersMarshalWithFourSignificantDigits(t *testing.T) {
 	b, err := json.Marshal(Numbers{0, 1234567, 12.345678, 0.00012345678, 99999.9, math.NaN(), -3})
 	if want := `[0,1235000,12.35,0.0001235,100000,null,-3]`; err != nil || string(b) != want {
 		t.Errorf("%s, %v; want %s", b, err, want)
 	}
 }
 
-func TestOutages(t *testing.T) {
-	s := availability{opClass: "write"}
+func TestOutageIsReportedForBlockedWritesButNotForSparseLoad(t *testing.T) {
+	s := outageDetector{opClass: "write"}
 	for at := int64(0); at < 10e9; at += 1e7 {
 		op := history.Op{Due: at, Return: at + 1e6, Outcome: history.OK}
 		if at > 3e9 && at < 4.5e9 { // these operations block until the store recovers at 4.5 s
@@ -82,7 +82,7 @@ func TestOutages(t *testing.T) {
 	if len(got) != 1 || !strings.HasPrefix(got[0].Text, "No write succeeded for 1.49s, starting at 3.01s") {
 		t.Errorf("%+v", got)
 	}
-	sparse := availability{opClass: "read"}
+	sparse := outageDetector{opClass: "read"}
 	for at := int64(0); at < 10e9; at += 5e8 {
 		sparse.add(&history.Op{Due: at, Return: at + 1e6, Outcome: history.OK})
 	}

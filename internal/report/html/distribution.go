@@ -8,56 +8,56 @@ import (
 )
 
 // A phaseLatencies holds the latency histograms of each phase, separately for reads and for writes.
-type distribution struct {
-	phases  []run.Phase
-	tallies []tally // two entries for each phase: first the reads, then the writes
+type phaseLatencies struct {
+	phases []run.Phase
+	counts []opCounts // two entries for each phase: first the reads, then the writes
 }
 
-func newDistribution(phases []run.Phase) *distribution {
-	return &distribution{phases, make([]tally, 2*len(phases))}
+func newPhaseLatencies(phases []run.Phase) *phaseLatencies {
+	return &phaseLatencies{phases, make([]opCounts, 2*len(phases))}
 }
 
-func (s *distribution) add(op *history.Op) {
+func (s *phaseLatencies) add(op *history.Op) {
 	for i, p := range s.phases {
 		if op.Due < p.Start || op.Due >= p.End || op.Kind == history.IntervalMean {
 			continue
 		}
-		t := &s.tallies[2*i]
+		t := &s.counts[2*i]
 		if !op.Kind.IsRead() {
-			t = &s.tallies[2*i+1]
+			t = &s.counts[2*i+1]
 		}
 		t.record(max(op.Return-op.Due, 0))
 	}
 }
 
-// pointsPerNine is the number of points on a percentile curve for each additional nine, such as from p99 to p99.9.
-const pointsPerNine = 20
+// pointsPerPercentileNine is the number of points on a percentile curve for each additional nine, such as from p99 to p99.9.
+const pointsPerPercentileNine = 20
 
 // charts returns a chart of latency by percentile for reads and one for writes, with a curve for each phase. A curve
 // ends at the phase's slowest operation, because higher percentiles are unknown.
-func (s *distribution) charts() (out []Chart) {
+func (s *phaseLatencies) charts() (out []Chart) {
 	for k, class := range []string{"reads", "writes"} {
 		c := Chart{ID: "spread-" + class, Unit: "ns", Over: "share", Log: true}
 		maxCount := int64(0)
 		for i := range s.phases {
-			maxCount = max(maxCount, s.tallies[2*i+k].due)
+			maxCount = max(maxCount, s.counts[2*i+k].due)
 		}
 		if maxCount < 2 {
 			continue
 		}
-		last := int(math.Ceil(math.Log10(float64(maxCount)) * pointsPerNine))
+		last := int(math.Ceil(math.Log10(float64(maxCount)) * pointsPerPercentileNine))
 		for x := range last + 1 {
-			c.X = append(c.X, float64(x)/pointsPerNine)
+			c.X = append(c.X, float64(x)/pointsPerPercentileNine)
 		}
 		for i, p := range s.phases {
-			t := &s.tallies[2*i+k]
+			t := &s.counts[2*i+k]
 			if t.due == 0 || p.Name == "warmup" {
 				continue
 			}
 			values := make(Numbers, len(c.X))
 			for at, x := range c.X {
 				values[at] = math.NaN()
-				if above := float64(t.due) * math.Pow(10, -x); above >= math.Pow(10, -1.0/pointsPerNine) {
+				if above := float64(t.due) * math.Pow(10, -x); above >= math.Pow(10, -1.0/pointsPerPercentileNine) {
 					values[at] = t.quantile(1 - math.Pow(10, -x))
 				}
 			}

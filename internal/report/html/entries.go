@@ -23,7 +23,7 @@ type factList struct {
 func entryLists(res run.Result) (out []factList) {
 	load := factList{Title: "Load"}
 	actions := factList{Title: "Actions"}
-	entries, omitted := shortlist(res.LoadEntries, func(e run.LoadEntry) int64 {
+	entries, omitted := keepMostImportant(res.LoadEntries, func(e run.LoadEntry) int64 {
 		return entryRank(e.ID, e.Verified == run.BitYes, e.Recovery)
 	})
 	for _, e := range entries {
@@ -32,7 +32,7 @@ func entryLists(res run.Result) (out []factList) {
 			Fact{verdictMark(e.Verified), e.Label() + ": " + e.Requested, joinClauses(when, text.LoadMeasured(e))})
 	}
 	load.Omitted = omitted
-	listedActions, omitted := shortlist(res.Actions, func(a run.Action) int64 {
+	listedActions, omitted := keepMostImportant(res.Actions, func(a run.Action) int64 {
 		return entryRank(a.ID, a.Verified == run.BitYes, max(a.Done-a.Start, 0))
 	})
 	for _, a := range listedActions {

@@ -168,7 +168,7 @@ func newEventRow(e run.Event) eventRow {
 	}
 	return eventRow{
 		Time: formatRunTime(e.T), At: fmt.Sprint(seconds(e.T)), t: e.T, rank: kind.rank,
-		What: clip(strings.TrimSpace(subject+" "+kind.label), maxEventBytes), Detail: clip(detail, maxEventBytes),
+		What: truncateText(strings.TrimSpace(subject+" "+kind.label), maxEventBytes), Detail: truncateText(detail, maxEventBytes),
 		Class: []string{"error", "milestone", "info", ""}[kind.rank],
 	}
 }
@@ -185,8 +185,8 @@ func isUnexpectedExit(e run.Event) bool {
 // formatRunTime formats a time since the start of the run in seconds, with a fixed three decimals.
 func formatRunTime(ns int64) string { return fmt.Sprintf("%.3fs", seconds(ns)) }
 
-// clip returns s truncated to about n bytes at a character boundary, with an ellipsis if it was longer.
-func clip(s string, n int) string {
+// truncateText returns s truncated to about n bytes at a character boundary, with an ellipsis if it was longer.
+func truncateText(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}

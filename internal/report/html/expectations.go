@@ -129,7 +129,7 @@ func readScenarioInfo(fsys fs.FS) (a scenarioInfo) {
 	if b, err := fs.ReadFile(fsys, run.PlanFile); err != nil || json.Unmarshal(b, &a) != nil {
 		return scenarioInfo{}
 	}
-	return scenarioInfo{clip(a.Description, 2000), a.Tags[:min(len(a.Tags), 50)], a.Load}
+	return scenarioInfo{truncateText(a.Description, 2000), a.Tags[:min(len(a.Tags), 50)], a.Load}
 }
 
 // maxScenarioBytes is the maximum length of the scenario text that the page shows.

@@ -175,7 +175,7 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 	if len(profiles) == 0 {
 		return nil, readErr
 	}
-	out := &flameGraphs{Nodes: slices.SortedFunc(maps.Keys(profiles), suspectsFirst(res.Diagnosis))}
+	out := &flameGraphs{Nodes: slices.SortedFunc(maps.Keys(profiles), compareSuspectsFirst(res.Diagnosis))}
 	out.Omitted = max(len(out.Nodes)-maxFlameNodes, 0)
 	out.Nodes = out.Nodes[:len(out.Nodes)-out.Omitted]
 	for _, p := range periods {
@@ -185,10 +185,10 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 		p := profiles[node]
 		sampled := p.sampledNS[:len(periods)]
 		out.graphs = append(out.graphs,
-			Flame{node, true, p.onCPU.frames(sampled, onCPUSampleNS), p.onCPU.samples(len(periods), onCPUSampleNS)},
+			Flame{node, true, p.onCPU.widestFrames(sampled, onCPUSampleNS), p.onCPU.sampleCounts(len(periods), onCPUSampleNS)},
 			Flame{
-				node, false, p.offCPU.frames(sampled, offCPUSampleNS),
-				p.offCPU.samples(len(periods), offCPUSampleNS),
+				node, false, p.offCPU.widestFrames(sampled, offCPUSampleNS),
+				p.offCPU.sampleCounts(len(periods), offCPUSampleNS),
 			})
 	}
 	return out, readErr
@@ -196,7 +196,7 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 
 // compareSuspectsFirst returns a comparison function for node names. It sorts the node with the bottleneck first, then
 // the other nodes that the diagnosis suspects, then the rest. Ties are ordered by node number.
-func suspectsFirst(d run.Diagnosis) func(a, b string) int {
+func compareSuspectsFirst(d run.Diagnosis) func(a, b string) int {
 	rank := func(node string) int {
 		switch {
 		case d.Bottleneck != nil && d.Bottleneck.Node == node:
@@ -209,9 +209,9 @@ func suspectsFirst(d run.Diagnosis) func(a, b string) int {
 	return func(a, b string) int { return cmp.Or(rank(a)-rank(b), len(a)-len(b), cmp.Compare(a, b)) }
 }
 
-// frames returns the widest frames of the tree, at most maxFrames, in depth-first order. A frame is never wider than
+// widestFrames returns the widest frames of the tree, at most maxFrames, in depth-first order. A frame is never wider than
 // its caller, so the callers of every returned frame are included.
-func (t *callTree) frames(sampled []float64, sample float64) (out []Frame) {
+func (t *callTree) widestFrames(sampled []float64, sample float64) (out []Frame) {
 	width := func(f *callTree) (widest float64) {
 		for i := range sampled {
 			widest = max(widest, f.time[i]/max(t.time[i], 1))
@@ -248,7 +248,7 @@ func (t *callTree) frames(sampled []float64, sample float64) (out []Frame) {
 }
 
 // sampleCounts returns the number of stack samples in each period. sample is the time in ns that one sample stands for.
-func (t *callTree) samples(periods int, sample float64) (counts []int) {
+func (t *callTree) sampleCounts(periods int, sample float64) (counts []int) {
 	for _, ns := range t.time[:periods] {
 		counts = append(counts, int(math.Round(ns/sample)))
 	}

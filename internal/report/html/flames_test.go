@@ -84,11 +84,11 @@ func TestFlameGraphsKeepTheWidestFrames(t *testing.T) {
 	}
 }
 
-func TestAccountChartsStackTheStatesOfEachNode(t *testing.T) {
+func TestThreadTimeChartsStackTheThreadStatesOfEachNode(t *testing.T) {
 	node := func(name string, cpu, disk float64) run.NodeAccount {
 		return run.NodeAccount{Node: name, Time: map[run.State]float64{run.OnCPU: cpu, run.InDisk: disk, run.InGC: 0}}
 	}
-	cells, charts := accountCharts([]run.Account{
+	cells, charts := threadTimeCharts([]run.Account{
 		{End: 1e9, Nodes: []run.NodeAccount{node("n1", 0.25, 0)}},
 		{Start: 1e9, End: 2e9, Nodes: []run.NodeAccount{node("n1", 0.25, 0.5), node("n2", 0.125, 0)}},
 	})
@@ -125,7 +125,7 @@ func TestFlameGraphsCountTheSamplesWithinAPeriod(t *testing.T) {
 	}
 }
 
-func TestRatesDiffer(t *testing.T) {
+func TestSampleRatesDifferOnlyIfStatisticallySignificant(t *testing.T) {
 	for _, tt := range []struct {
 		a, timeA, b, timeB float64
 		want               bool
@@ -143,7 +143,7 @@ func TestRatesDiffer(t *testing.T) {
 	}
 }
 
-func TestWindowOutsideBaselinePhaseIsNamedReference(t *testing.T) {
+func TestComparisonPeriodOutsideBaselinePhaseIsTitledReference(t *testing.T) {
 	phases := []run.Phase{{Name: "baseline", Start: 2e9, End: 6e9}}
 	for start, want := range map[int64]string{0: "reference", 2e9: "baseline", 11e9: "reference"} {
 		a := run.Account{Window: run.BaselineWindow, Start: start, End: start + 4e9}

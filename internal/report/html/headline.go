@@ -124,7 +124,7 @@ func headline(r run.Result) string {
 		return "The store violated a guarantee: " + withFullStop(r.Why)
 	case run.Fail:
 		if (r.Reason == run.Missed || r.Reason == "") && len(missed) > 0 {
-			return failedText(missed)
+			return failedExpectationsText(missed)
 		}
 	case run.Inconclusive:
 		if words, ok := reasonTexts[r.Reason]; ok {
@@ -137,8 +137,8 @@ func headline(r run.Result) string {
 	return withFullStop(r.Why)
 }
 
-// failedText returns a sentence that names the first failed expectation and its observed value, and counts the others.
-func failedText(missed []run.Expectation) string {
+// failedExpectationsText returns a sentence that names the first failed expectation and its observed value, and counts the others.
+func failedExpectationsText(missed []run.Expectation) string {
 	e := missed[0]
 	msg := "Expectation failed: " + e.Text
 	if e.Observed != nil {

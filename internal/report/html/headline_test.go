@@ -8,7 +8,7 @@ import (
 
 func floatPtr(v float64) *float64 { return &v }
 
-func TestHeadline(t *testing.T) {
+func TestHeadlineStatesVerdictAndReasonInOneSentence(t *testing.T) {
 	missed := run.Expectation{Text: "p99(put) during disk.delay < 3x baseline", Verdict: run.Fail, Observed: floatPtr(11.4), Limit: floatPtr(3), Unit: "x"}
 	for _, tt := range []struct {
 		r    run.Result
@@ -52,7 +52,7 @@ func TestHeadline(t *testing.T) {
 	}
 }
 
-func TestEveryReasonAndCulpritHasAnExplanation(t *testing.T) {
+func TestEveryVerdictReasonAndCauseOfSlownessHasAnExplanation(t *testing.T) {
 	others := []run.Reason{
 		run.Held, run.NotLinearizable, run.WriteLost, run.ReplicasDiffer, run.Hang, run.Missed,
 		run.NotRecovered, run.NeverReady, run.CheckFailed,
@@ -67,7 +67,7 @@ func TestEveryReasonAndCulpritHasAnExplanation(t *testing.T) {
 	}
 }
 
-func TestSlowdownCause(t *testing.T) {
+func TestSlowdownCauseNamesDiagnosedCauseAndClientImpact(t *testing.T) {
 	disk := run.Suspect{Culprit: run.CulpritDisk, Node: "n1", Role: "leader"}
 	impacts := []run.Felt{{What: "p99(get)", Before: 1e6, Now: 9e6}, {What: "p50(put)", Before: 2e6, Now: 2e7}}
 	for _, tt := range []struct {

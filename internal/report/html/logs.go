@@ -20,25 +20,25 @@ import (
 
 // Limits on the size of the page's log section.
 const (
-	logBudget   = 400_000 // the bytes of HTML that the list of log lines may take
-	rowOverhead = 110     // the bytes of markup that each line adds to its text
-	maxExcerpts = 4
-	maxAnchors  = 60         // the maximum number of faults around whose start and end log lines are kept
-	excerptSpan = int64(3e9) // how far from a failure's time the lines of its excerpt may be, in ns
-	logSlices   = 120
+	logBudgetBytes       = 400_000 // the bytes of HTML that the list of log lines may take
+	logRowOverheadBytes  = 110     // the bytes of markup that each line adds to its text
+	maxExcerpts          = 4
+	maxAnchors           = 60         // the maximum number of faults around whose start and end log lines are kept
+	maxExcerptDistanceNS = int64(3e9) // how far from a failure's time the lines of its excerpt may be, in ns
+	logRateSlices        = 120
 )
 
 // nodeLogs holds the log lines of all nodes that are candidates for the page.
 type nodeLogs struct {
 	files        []*logFile
-	failures     []failure
+	failures     []failurePoint
 	events       []eventRow // events to show between the log lines
 	sliceWidth   int64      // width of a time slice in the log-rate chart, in ns
 	hasWallClock bool       // whether the run recorded its wall-clock start
 }
 
 // A failurePoint is a point in time that explains why the run did not pass, such as a violation or the exit of a node.
-type failure struct {
+type failurePoint struct {
 	title string
 	at    int64
 	node  string // the node whose log is relevant; "" for all nodes
@@ -80,23 +80,23 @@ type logFileView struct {
 
 // readLogs scans the logs of all nodes. On an error it returns what could be read.
 func (r *runData) readLogs(res run.Result, end int64) (*nodeLogs, error) {
-	out := &nodeLogs{failures: r.failures(res), sliceWidth: max(end/logSlices, 1e8)}
+	out := &nodeLogs{failures: r.failurePoints(res), sliceWidth: max(end/logRateSlices, 1e8)}
 	clock := nodelog.ClockOf(r.events, end)
 	out.hasWallClock = !clock.Zero.IsZero()
-	var anchors []anchor
+	var anchors []logAnchor
 	for _, f := range out.failures {
-		anchors = append(anchors, anchor{f.at, priorityFailure})
+		anchors = append(anchors, logAnchor{f.at, priorityFailure})
 	}
 	for _, f := range res.Faults[:min(len(res.Faults), maxAnchors)] {
 		if f.End > f.Start {
-			anchors = append(anchors, anchor{f.Start, priorityFault}, anchor{f.End, priorityFault})
+			anchors = append(anchors, logAnchor{f.Start, priorityFault}, logAnchor{f.End, priorityFault})
 		}
 	}
-	slices.SortFunc(anchors, func(a, b anchor) int { return cmp.Compare(a.at, b.at) })
+	slices.SortFunc(anchors, func(a, b logAnchor) int { return cmp.Compare(a.at, b.at) })
 	var errs []error
 	for _, node := range r.nodeNames() {
 		for _, name := range nodelog.Of(r.fsys, node).Files() {
-			f := &logFile{node: node, name: name, perSlice: make([]int, end/out.sliceWidth)}
+			f := &logFile{node: node, name: name, linesPerSlice: make([]int, end/out.sliceWidth)}
 			s := logScanner{logFile: f, clock: clock, anchors: anchors, sliceWidth: out.sliceWidth}
 			for _, failed := range res.FailedNodes {
 				if failed.Node == node {
@@ -112,22 +112,22 @@ func (r *runData) readLogs(res run.Result, end int64) (*nodeLogs, error) {
 	return out, errors.Join(errs...)
 }
 
-// failures returns the points in time that explain a verdict other than pass, the most important first.
-func (r *runData) failures(res run.Result) (out []failure) {
+// failurePoints returns the points in time that explain a verdict other than pass, the most important first.
+func (r *runData) failurePoints(res run.Result) (out []failurePoint) {
 	if res.Verdict == run.Pass {
 		return nil
 	}
 	if v := res.Consistency.Violations; len(v) > 0 {
-		out = append(out, failure{title: "the violation", at: v[0].At})
+		out = append(out, failurePoint{title: "the violation", at: v[0].At})
 	}
 	for _, e := range r.events {
 		switch {
 		case e.Type == run.Violated && len(out) == 0:
-			out = append(out, failure{title: "the violation", at: e.T})
+			out = append(out, failurePoint{title: "the violation", at: e.T})
 		case e.Type == run.StoreFailed:
-			out = append(out, failure{title: "the failure of the store", at: e.T})
+			out = append(out, failurePoint{title: "the failure of the store", at: e.T})
 		case isUnexpectedExit(e):
-			out = append(out, failure{title: "the exit of " + e.Node, at: e.T, node: e.Node})
+			out = append(out, failurePoint{title: "the exit of " + e.Node, at: e.T, node: e.Node})
 		}
 	}
 	for _, e := range res.Expectations {
@@ -136,7 +136,7 @@ func (r *runData) failures(res run.Result) (out []failure) {
 			continue
 		}
 		if periods, _ := expect.Periods(s, metricSource(res)); len(periods) > 0 {
-			out = append(out, failure{title: "the start of the period of “" + e.Text + "”", at: periods[0].Start})
+			out = append(out, failurePoint{title: "the start of the period of “" + e.Text + "”", at: periods[0].Start})
 			break
 		}
 	}
@@ -144,7 +144,7 @@ func (r *runData) failures(res run.Result) (out []failure) {
 }
 
 // buildLogView returns the log section with about budget bytes of lines, or nil if no node logged anything.
-func (l *nodeLogs) view(res run.Result, budget int) *logView {
+func (l *nodeLogs) buildLogView(res run.Result, budget int) *logView {
 	if l == nil || len(l.files) == 0 {
 		return nil
 	}
@@ -203,7 +203,7 @@ func (l *nodeLogs) selectLines(budget int) (out []logLine) {
 	})
 	for _, c := range all {
 		text := escape.Visible(template.HTMLEscapeString(c.Text))
-		budget -= rowOverhead + len(text) + 4*strings.Count(text, "+")
+		budget -= logRowOverheadBytes + len(text) + 4*strings.Count(text, "+")
 		if budget < 0 { // The cost above includes 4 extra bytes for each "+", which html/template escapes.
 			break
 		}
@@ -268,12 +268,12 @@ func (l *nodeLogs) excerpts(res run.Result) (out []excerpt) {
 }
 
 // excerptAround returns the lines nearest in time to a failure, with a marker at the failure's time.
-func (l *nodeLogs) excerptAround(at failure) excerpt {
+func (l *nodeLogs) excerptAround(at failurePoint) excerpt {
 	distance := func(line logLine) int64 { return max(line.at-at.at, at.at-line.at) }
 	var near []logLine
 	for _, f := range l.files {
 		for _, line := range f.lines() {
-			if f.timedLines > 0 && (at.node == "" || at.node == f.node) && distance(line) <= excerptSpan {
+			if f.timedLines > 0 && (at.node == "" || at.node == f.node) && distance(line) <= maxExcerptDistanceNS {
 				near = append(near, line)
 			}
 		}
@@ -306,7 +306,7 @@ func (l logLine) row() logRow {
 		row.Time = formatRunTime(l.at)
 		row.At = fmt.Sprint(seconds(l.at))
 	}
-	if l.hasTimestamp && l.coarse {
+	if l.hasTimestamp && l.hasCoarseTime {
 		row.Time = fmt.Sprintf("≈%.0fs", seconds(l.at))
 	}
 	return row
@@ -330,10 +330,10 @@ func (l *nodeLogs) rateChart() Chart {
 		if i < 0 {
 			i = len(c.Lines)
 			c.Lines = append(c.Lines,
-				Line{Text: name, Colour: seriesColours[i], Values: make(Numbers, len(f.perSlice))})
+				Line{Text: name, Colour: seriesColours[i], Values: make(Numbers, len(f.linesPerSlice))})
 		}
 		c.X = c.X[:0]
-		for k, n := range f.perSlice {
+		for k, n := range f.linesPerSlice {
 			c.X = append(c.X, seconds(int64(k)*l.sliceWidth+l.sliceWidth/2))
 			c.Lines[i].Values[k] += float64(n) / (float64(l.sliceWidth) / 1e9)
 		}

@@ -14,14 +14,14 @@ import (
 
 // A logPriority is the importance of a log line; a lower value is more important. If the lines exceed the page's size
 // budget, those with the lowest values are kept.
-type priority int
+type logPriority int
 
 const (
-	priorityFailure      priority = iota
-	priorityError                 // errors, and the lines around the first fatal line
-	priorityFault                 // lines around the start or end of a fault
-	priorityWarningOrEnd          // warnings, and the first and last lines of a file
-	prioritySampled               // an evenly spaced sample of the remaining lines
+	priorityFailure      logPriority = iota
+	priorityError                    // errors, and the lines around the first fatal line
+	priorityFault                    // lines around the start or end of a fault
+	priorityWarningOrEnd             // warnings, and the first and last lines of a file
+	prioritySampled                  // an evenly spaced sample of the remaining lines
 )
 
 // Limits on how much of each log file is kept.
@@ -39,27 +39,27 @@ type logLine struct {
 	file *logFile
 	// at is the time since the start of the run, in ns. A line without a timestamp inherits the time of the previous
 	// line, which is used only for ordering.
-	at           int64
-	sortKey      int64 // sort key among the lines of all files; set by mergeByTime
-	hasTimestamp bool
-	coarse       bool // whether the timestamp has a resolution of whole seconds
-	priority     priority
+	at            int64
+	sortKey       int64 // sort key among the lines of all files; set by mergeByTime
+	hasTimestamp  bool
+	hasCoarseTime bool // whether the timestamp has a resolution of whole seconds
+	priority      logPriority
 }
 
 // A logFile holds the lines selected from one log file, and statistics about the whole file.
 type logFile struct {
 	node, name             string
 	totalLines, timedLines int             // lines in the file, and those with a usable timestamp
-	kept                   map[int]logLine // the selected lines, by line number
+	keptLines              map[int]logLine // the selected lines, by line number
 	failureLine            int             // number of the line that explains the node's failure; 0 if there is none
 	firstFatalLine         int             // number of the first fatal line; 0 if there is none
-	perSlice               []int           // number of timestamped lines in each time slice
+	linesPerSlice          []int           // number of timestamped lines in each time slice
 }
 
 // A logAnchor is a point in time around which log lines are kept, with the priority that those lines get.
-type anchor struct {
+type logAnchor struct {
 	at       int64
-	priority priority
+	priority logPriority
 }
 
 // A logScanner selects lines from one file in a single pass and in bounded memory.
@@ -68,22 +68,22 @@ type logScanner struct {
 	clock nodelog.Clock
 	// firstError is the error that the result reports for this node, or "".
 	firstError string
-	anchors    []anchor // anchors that the scan has not reached yet, in time order
-	sliceWidth int64    // width of a time slice, in ns
+	anchors    []logAnchor // anchors that the scan has not reached yet, in time order
+	sliceWidth int64       // width of a time slice, in ns
 
 	lastTime    int64
-	recent      []logLine                // the previous contextLines lines
+	recentLines []logLine                // the previous contextLines lines
 	contextLeft [prioritySampled + 1]int // number of upcoming lines to keep as context, by priority
-	// classified is the number of lines whose severity was computed.
-	classified     int
-	severityCounts [nodelog.Fatal + 1]int
+	// classifiedLines is the number of lines whose severity was computed.
+	classifiedLines int
+	severityCounts  [nodelog.Fatal + 1]int
 	// sample holds every stride-th line. stride doubles whenever the sample is full.
 	sample []logLine
 	stride int
 }
 
 func (s *logScanner) scan(fsys fs.FS) error {
-	s.kept = map[int]logLine{}
+	s.keptLines = map[int]logLine{}
 	s.stride = 1
 	s.lastTime = int64(s.clock.From)
 	s.contextLeft[priorityWarningOrEnd] = contextLines
@@ -104,12 +104,12 @@ func (s *logScanner) scan(fsys fs.FS) error {
 func (s *logScanner) add(e nodelog.Entry) {
 	l := logLine{Entry: e, file: s.logFile}
 	var at time.Duration
-	at, l.coarse, l.hasTimestamp = s.clock.Time(e.Text)
+	at, l.hasCoarseTime, l.hasTimestamp = s.clock.Time(e.Text)
 	if l.hasTimestamp {
 		s.lastTime = int64(at)
 		s.timedLines++
-		if i := s.lastTime / s.sliceWidth; at >= 0 && i < int64(len(s.perSlice)) {
-			s.perSlice[i]++
+		if i := s.lastTime / s.sliceWidth; at >= 0 && i < int64(len(s.linesPerSlice)) {
+			s.linesPerSlice[i]++
 		}
 	}
 	l.at = s.lastTime
@@ -120,15 +120,15 @@ func (s *logScanner) add(e nodelog.Entry) {
 		s.failureLine = e.Number
 		s.keepContext(priorityFailure)
 	}
-	s.classify(l)
+	s.keepIfSevere(l)
 	for p := range s.contextLeft {
 		if s.contextLeft[p] > 0 {
 			s.contextLeft[p]--
-			s.keep(l, priority(p))
+			s.keep(l, logPriority(p))
 		}
 	}
 	if s.totalLines%s.stride == 0 {
-		s.sample = append(s.sample, l.shortened())
+		s.sample = append(s.sample, l.truncated())
 	}
 	if len(s.sample) == maxSampledLines {
 		for i := range maxSampledLines / 2 {
@@ -138,7 +138,7 @@ func (s *logScanner) add(e nodelog.Entry) {
 		s.stride = 2 * s.stride
 	}
 	s.totalLines++
-	s.recent = append(s.recent[max(len(s.recent)-contextLines+1, 0):], l)
+	s.recentLines = append(s.recentLines[max(len(s.recentLines)-contextLines+1, 0):], l)
 }
 
 // A line's severity is costly to compute, so it is computed only for a limited number of lines that contain one of
@@ -149,14 +149,14 @@ var (
 )
 
 // keepIfSevere keeps the line if it is a warning or worse.
-func (s *logScanner) classify(l logLine) {
+func (s *logScanner) keepIfSevere(l logLine) {
 	text := strings.ToLower(l.Text[:min(len(l.Text), 200)])
 	has := func(word string) bool { return strings.Contains(text, word) }
-	if !(s.classified < 2*maxClassifiedLines && slices.ContainsFunc(fatalWords, has)) &&
-		!(s.classified < maxClassifiedLines && slices.ContainsFunc(warningWords, has)) {
+	if !(s.classifiedLines < 2*maxClassifiedLines && slices.ContainsFunc(fatalWords, has)) &&
+		!(s.classifiedLines < maxClassifiedLines && slices.ContainsFunc(warningWords, has)) {
 		return
 	}
-	s.classified++
+	s.classifiedLines++
 	severity := l.Severity()
 	s.severityCounts[severity]++
 	switch {
@@ -172,31 +172,31 @@ func (s *logScanner) classify(l logLine) {
 }
 
 // keepContext keeps the current line and contextLines lines on each side of it, with priority p.
-func (s *logScanner) keepContext(p priority) {
+func (s *logScanner) keepContext(p logPriority) {
 	s.keepRecent(p)
 	s.contextLeft[p] = contextLines + 1
 }
 
-func (s *logScanner) keepRecent(p priority) {
-	for _, l := range s.recent {
+func (s *logScanner) keepRecent(p logPriority) {
+	for _, l := range s.recentLines {
 		s.keep(l, p)
 	}
 }
 
-func (s *logScanner) keep(l logLine, p priority) {
-	if old, ok := s.kept[l.Number]; !ok || p < old.priority {
+func (s *logScanner) keep(l logLine, p logPriority) {
+	if old, ok := s.keptLines[l.Number]; !ok || p < old.priority {
 		l.priority = p
-		s.kept[l.Number] = l.shortened()
+		s.keptLines[l.Number] = l.truncated()
 	}
 }
 
-func (l logLine) shortened() logLine {
-	l.Text = clip(l.Text, maxLineBytes)
+func (l logLine) truncated() logLine {
+	l.Text = truncateText(l.Text, maxLineBytes)
 	return l
 }
 
 // lines returns the kept lines in file order.
 func (f *logFile) lines() []logLine {
 	byNumber := func(a, b logLine) int { return cmp.Compare(a.Number, b.Number) }
-	return slices.SortedFunc(maps.Values(f.kept), byNumber)
+	return slices.SortedFunc(maps.Values(f.keptLines), byNumber)
 }

@@ -37,7 +37,7 @@ func addWallClockStart(t *testing.T, files fstest.MapFS) {
 	addEvents(t, files, run.Event{Type: run.LoadStarted, Data: data})
 }
 
-func mustBuildView(t *testing.T, files fstest.MapFS) *view {
+func mustBuildView(t *testing.T, files fstest.MapFS) *pageView {
 	t.Helper()
 	files[run.TelemetryFile] = &fstest.MapFile{}
 	r, err := readRun(files)
@@ -61,7 +61,7 @@ func summarizeLogRows(rows []logRow) (out []string) {
 	return out
 }
 
-func TestLogsAreMergedByTimeOnlyWithKnownTimestamps(t *testing.T) {
+func TestNodeLogsAreMergedByTimeOnlyIfRunStartTimeIsKnown(t *testing.T) {
 	files := loadRecordedRun(t, "pass")
 	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(timestampedLine(1e9, "a") + "\tframe\n" + timestampedLine(3e9, "d") +
 		timestampedLine(2.5e9, "e"))}
@@ -140,7 +140,7 @@ func TestLogTextIsEscaped(t *testing.T) {
 	}
 }
 
-func TestEmptySectionsAreLeftOut(t *testing.T) {
+func TestPageOmitsEmptySections(t *testing.T) {
 	files := loadRecordedRun(t, "pass")
 	files["nodes/n1/stderr.log"] = &fstest.MapFile{}
 	files[run.PlanFile] = &fstest.MapFile{Data: []byte(`{"description":"why it runs","tags":["nightly"]}`)}
@@ -158,7 +158,7 @@ func TestEmptySectionsAreLeftOut(t *testing.T) {
 	}
 }
 
-func TestTruncatedEventListKeepsAlarms(t *testing.T) {
+func TestTruncatedEventListKeepsUnexpectedNodeExit(t *testing.T) {
 	events := []run.Event{{Type: run.HostNoise}, {T: 1, Type: "of.a.later.version"}}
 	for i := range int64(maxEvents) {
 		events = append(events, run.Event{T: 2 + i, Type: run.Note})

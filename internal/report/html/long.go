@@ -15,8 +15,8 @@ const (
 	maxBands    = 500 // determines how close unlabelled time bands must be to be merged
 )
 
-// shortlist returns the maxListed items of lowest rank in their original order, and the number of omitted items.
-func shortlist[T any](items []T, rank func(T) int64) (kept []T, omitted int) {
+// keepMostImportant returns the maxListed items of lowest rank in their original order, and the number of omitted items.
+func keepMostImportant[T any](items []T, rank func(T) int64) (kept []T, omitted int) {
 	order := make([]int, len(items))
 	for i := range order {
 		order[i] = i
@@ -66,12 +66,12 @@ func entryBands(res run.Result, end int64) []Band {
 	for _, a := range res.Actions {
 		add(a.Start, a.End, actionLabel(a), a.ID)
 	}
-	return thinBands(out, seconds(end))
+	return simplifyBands(out, seconds(end))
 }
 
 // simplifyBands returns its argument unchanged if there are at most maxLabelled bands. Otherwise it drops the labels
 // and merges bands that are too close to distinguish in a chart that covers length seconds.
-func thinBands(all []Band, length float64) []Band {
+func simplifyBands(all []Band, length float64) []Band {
 	if len(all) <= maxLabelled {
 		return all
 	}
@@ -89,7 +89,7 @@ func thinBands(all []Band, length float64) []Band {
 
 // dropExcessMarks drops the marks of node exits, and then those of leader changes, while there are more than
 // maxLabelled marks. A repeated timeline can produce that many. The list of events still shows the dropped events.
-func thinMarks(marks []Mark) []Mark {
+func dropExcessMarks(marks []Mark) []Mark {
 	for _, kind := range []string{"exit", "leader"} {
 		if len(marks) > maxLabelled {
 			marks = slices.DeleteFunc(marks, func(m Mark) bool { return m.Kind == kind })
@@ -100,7 +100,7 @@ func thinMarks(marks []Mark) []Mark {
 
 // simplifyLimits replaces a limit that applies to more than maxLabelled periods with one line across all of them. If
 // the limits are recovery deadlines, it drops them instead.
-func thinLimits(limits []metricLimit) []metricLimit {
+func simplifyLimits(limits []metricLimit) []metricLimit {
 	if len(limits) <= maxLabelled {
 		return limits
 	}

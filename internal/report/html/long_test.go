@@ -10,7 +10,7 @@ import (
 )
 
 // The page must stay small, and must still list the one repetition of the fault that was not verified.
-func TestThousandsOfRepetitionsStayUnderOneMegabyte(t *testing.T) {
+func TestPageStaysSmallWhenFaultRepeatsThousandsOfTimes(t *testing.T) {
 	files := loadRecordedRun(t, "pass")
 	res, err := run.ReadResult(files)
 	if err != nil {

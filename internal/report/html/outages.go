@@ -8,23 +8,23 @@ import (
 )
 
 // An outageDetector finds the periods in which operations of one class (reads or writes) were due but none succeeded.
-type availability struct {
-	opClass   string
-	done, due tickSet
-	count     int64
+type outageDetector struct {
+	opClass                  string
+	succeededTicks, dueTicks tickSet
+	count                    int64
 }
 
 const (
-	tickNS    = int64(10e6)  // resolution of a tickSet, in ns
-	minOutage = int64(250e6) // shortest outage that is reported, in ns
-	maxTicks  = int64(1e8)   // capacity of a tickSet: about 11 days
+	tickNS      = int64(10e6)  // resolution of a tickSet, in ns
+	minOutageNS = int64(250e6) // shortest outage that is reported, in ns
+	maxTicks    = int64(1e8)   // capacity of a tickSet: about 11 days
 )
 
-func (s *availability) add(op *history.Op) {
+func (s *outageDetector) add(op *history.Op) {
 	s.count++
-	s.due.set(op.Due)
+	s.dueTicks.set(op.Due)
 	if op.Outcome == history.OK {
-		s.done.set(op.Return)
+		s.succeededTicks.set(op.Return)
 	}
 }
 
@@ -55,16 +55,16 @@ type Outage struct {
 }
 
 // outages returns the intervals in which operations were due but none succeeded, including one that lasts until the end
-// of the load. An outage must last at least minOutage, and ten times the mean interval between operations.
-func (s *availability) outages() (out []Outage) {
+// of the load. An outage must last at least minOutageNS, and ten times the mean interval between operations.
+func (s *outageDetector) outages() (out []Outage) {
 	if s.count == 0 {
 		return nil
 	}
-	minLength := max(minOutage, 10*int64(s.due.n)*tickNS/s.count)
+	minLength := max(minOutageNS, 10*int64(s.dueTicks.n)*tickNS/s.count)
 	last := -1
 	anyDue := false
-	for i := range s.done.n {
-		if s.done.has(i) {
+	for i := range s.succeededTicks.n {
+		if s.succeededTicks.has(i) {
 			if start, end := int64(last+1)*tickNS, int64(i)*tickNS; last >= 0 && anyDue && end-start >= minLength {
 				out = append(out, Outage{start, end, fmt.Sprintf("No %s succeeded for %s, starting at %s",
 					s.opClass, quantity.Time(end-start), quantity.At(start))})
@@ -72,13 +72,13 @@ func (s *availability) outages() (out []Outage) {
 			last = i
 			anyDue = false
 		}
-		anyDue = anyDue || s.due.has(i)
+		anyDue = anyDue || s.dueTicks.has(i)
 	}
 	first := last + 1
-	for first < s.due.n && !s.due.has(first) {
+	for first < s.dueTicks.n && !s.dueTicks.has(first) {
 		first++
 	}
-	if start, end := int64(first)*tickNS, int64(s.due.n)*tickNS; end-start >= minLength {
+	if start, end := int64(first)*tickNS, int64(s.dueTicks.n)*tickNS; end-start >= minLength {
 		text := fmt.Sprintf("No %s succeeded from %s to the end of the load", s.opClass, quantity.At(start))
 		out = append(out, Outage{start, end, text})
 	}

@@ -42,7 +42,7 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 	for i, a := range all {
 		a.timeline.width = width
 		shift := before - a.origin
-		tasks[i] = &pageTask{gapText: "some or all operations", compute: func() error {
+		tasks[i] = &pageTask{missingOnError: "some or all operations", compute: func() error {
 			return forEachOp(a.fsys, func(op *history.Op) {
 				moved := *op
 				moved.Due += shift
@@ -81,8 +81,8 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 			lacks = append(lacks, fmt.Sprintf("%s lacks %s. %s.", name, g.Lacks, g.Why))
 		}
 	}
-	data.Faults = thinBands(data.Faults, data.End-data.Start)
-	data.Marks = thinMarks(data.Marks)
+	data.Faults = simplifyBands(data.Faults, data.End-data.Start)
+	data.Marks = dropExcessMarks(data.Marks)
 	slices.SortStableFunc(data.Marks, func(a, b Mark) int { return cmp.Compare(a.At, b.At) })
 	data.Charts = overlayCharts(all, before)
 	return data, lacks, nil
@@ -160,14 +160,14 @@ func overlayCharts(all []*alignedRun, before int64) []Chart {
 	}
 	for i, a := range all {
 		t := a.timeline
-		done := t.rate("all", func(c *tally) int64 { return c.done })
+		done := t.ratePerSecond("all", func(c *opCounts) int64 { return c.completed })
 		// Hide the slices that the run covers only in part, which would look like a drop in throughput.
 		for k := range done {
 			if at := int64(k)*t.width - before + a.origin; at < 0 || at+t.width > a.end {
 				done[k] = math.NaN()
 			}
 		}
-		for k, values := range []Numbers{t.quantiles(curve{"p50", "all"}), t.quantiles(curve{"p99", "all"}), done} {
+		for k, values := range []Numbers{t.latencies(latencyCurve{"p50", "all"}), t.latencies(latencyCurve{"p99", "all"}), done} {
 			for len(values) < len(x) {
 				values = append(values, math.NaN())
 			}

@@ -32,11 +32,11 @@ const File = "report.html"
 //go:embed web/page.html web/page.css web/uplot
 //go:embed web/units.js web/colours.js web/labels.js web/marks.js web/chart.js web/logs.js web/flame.js web/main.js
 //go:embed web/runs.html web/runs.css web/runs.js
-var web embed.FS
+var webFiles embed.FS
 
 // Web returns the static files: styles, scripts and the page that lists runs.
 func Web() fs.FS {
-	files, err := fs.Sub(web, "web")
+	files, err := fs.Sub(webFiles, "web")
 	if err != nil {
 		panic(err) // unreachable: "web" is a valid path
 	}
@@ -84,7 +84,7 @@ func Make(fsys fs.FS) ([]byte, error) {
 }
 
 // render executes the page template. While the page exceeds maxPageBytes, it retries a few times with fewer log lines.
-func render(v *view, charts Charts) ([]byte, error) {
+func render(v *pageView, charts Charts) ([]byte, error) {
 	data, err := encodeCharts(charts)
 	if err != nil {
 		return nil, err
@@ -97,17 +97,17 @@ func render(v *view, charts Charts) ([]byte, error) {
 	v.Program = inlineElement("script", library) + inlineElement("script", program)
 	v.Policy = fmt.Sprintf("default-src 'none'; base-uri 'none'; form-action 'none'; style-src %s; script-src %s %s",
 		cspHash(style), cspHash(library), cspHash(program))
-	for budget := logBudget / 2; ; budget /= 2 {
+	for budget := logBudgetBytes / 2; ; budget /= 2 {
 		var b bytes.Buffer
 		if err := pageTemplate().Execute(&b, v); err != nil {
 			return nil, fmt.Errorf("render %s: %w", File, err)
 		}
 		out := escape.Visible(b.String()) // The template escapes markup, but not control characters.
-		if len(out) < maxPageBytes || v.Logs == nil || budget < logBudget/16 {
+		if len(out) < maxPageBytes || v.Logs == nil || budget < logBudgetBytes/16 {
 			return []byte(out), nil
 		}
 		charted := v.Logs.Charted
-		v.Logs = v.logs.view(v.Result, budget)
+		v.Logs = v.logs.buildLogView(v.Result, budget)
 		v.Logs.Charted = charted
 	}
 }
@@ -118,12 +118,12 @@ const maxPageBytes = 950_000
 // pageTemplate is parsed on first use, so that the helper processes of a run do not pay for parsing it at startup.
 var pageTemplate = sync.OnceValue(func() *template.Template {
 	diagrams := template.Must(template.New("page.html").Funcs(templateFuncs).Parse(text.DiagramTemplates))
-	return template.Must(diagrams.ParseFS(web, "web/page.html"))
+	return template.Must(diagrams.ParseFS(webFiles, "web/page.html"))
 })
 
 // mustReadEmbedded returns the content of an embedded file below web. It panics if the file does not exist.
 func mustReadEmbedded(name string) string {
-	b, err := web.ReadFile("web/" + name)
+	b, err := webFiles.ReadFile("web/" + name)
 	if err != nil {
 		panic(err)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A healthSignal is a per-node health metric that the page charts, such as CPU usage or fsync latency.
-type signal struct {
+type healthSignal struct {
 	id, title, help     string
 	unit                string
 	source              string
@@ -30,7 +30,7 @@ const (
 	deriveLag                     // the distance to the highest value of otherMetric on any node
 )
 
-var signals = []signal{
+var healthSignals = []healthSignal{
 	{"cpu", "CPU usage", "100 % is one core", "share", run.CgroupSource, deriveRate, run.CgroupCPU, "", 0.02},
 	{
 		"queue", "Run queue", "mean number of threads waiting for a CPU", "count", run.SchedSource, deriveRate,
@@ -143,7 +143,7 @@ func readNodeMetrics(fsys fs.FS, end int64) (*nodeMetrics, error) {
 // sliceAggregation returns how a time slice aggregates a metric's samples: 1 for the last value and 2 for the highest.
 // It returns -1 if no signal uses the metric.
 func sliceAggregation(source, name string) int {
-	for _, s := range signals {
+	for _, s := range healthSignals {
 		if s.source == source && (matchesMetric(s.metric, name) || (s.otherMetric != "" && s.otherMetric == name)) {
 			if s.derivation == deriveMax {
 				return 2
@@ -164,7 +164,7 @@ func matchesMetric(pattern, name string) bool {
 // signalRows returns a row for each signal, with a chart for each node. The charts of a row share one scale. Some
 // signals get no row, and only their titles are returned: quiet lists the signals that stayed negligible, and unknown
 // lists those that were not measured for this target.
-func (t *nodeMetrics) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
+func (t *nodeMetrics) signalRows() (rows []Row, charts []Chart, quiet, unknown []string) {
 	x := make(Numbers, 0, maxSignalSlices)
 	n := 0
 	for _, line := range t.series {
@@ -175,7 +175,7 @@ func (t *nodeMetrics) rows() (rows []Row, charts []Chart, quiet, unknown []strin
 	}
 	// measured is keyed by title. If two signals share a title, the first one with data is used.
 	measured := map[string]bool{}
-	for _, s := range signals {
+	for _, s := range healthSignals {
 		if measured[s.title] {
 			continue
 		}
@@ -216,7 +216,7 @@ func (t *nodeMetrics) rows() (rows []Row, charts []Chart, quiet, unknown []strin
 }
 
 // signalValues returns a signal's value on one node in each of n time slices, with NaN where there is no data.
-func (t *nodeMetrics) signalValues(s signal, node string, n int) Numbers {
+func (t *nodeMetrics) signalValues(s healthSignal, node string, n int) Numbers {
 	out := make(Numbers, n)
 	for i := range out {
 		out[i] = math.NaN()

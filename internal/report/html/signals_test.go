@@ -6,14 +6,14 @@ import (
 	"testing/fstest"
 )
 
-func TestNodeSignalChartsFollowTelemetry(t *testing.T) {
+func TestNodeHealthChartsShowValuesDerivedFromTelemetry(t *testing.T) {
 	files := fstest.MapFS{}
 	addTelemetry(t, files)
 	metrics, err := readNodeMetrics(files, 10e9)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows, charts, _, unknown := metrics.rows()
+	rows, charts, _, unknown := metrics.signalRows()
 	if len(rows) != 3 || len(charts) != 9 || len(rows[0].Cells) != 3 || !slices.Contains(unknown, "GC CPU time") {
 		t.Fatalf("%d rows, %d charts, unknown: %v", len(rows), len(charts), unknown)
 	}

@@ -68,7 +68,7 @@ func syntheticOp(i int64) history.Op {
 const numSyntheticOps = int64(1_000_000)
 
 // The run also has 25 nodes, with large logs that grow fivefold when escaped.
-func TestMillionOperationsStayUnderOneMegabyte(t *testing.T) {
+func TestPageOfMillionOperationsStaysUnderOneMegabyte(t *testing.T) {
 	if testing.Short() {
 		t.Skip("renders megabytes of logs")
 	}

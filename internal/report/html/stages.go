@@ -14,14 +14,14 @@ import (
 )
 
 // A stageCategory groups related stages of a traced request, such as all network stages, for the charts.
-type category struct {
+type stageCategory struct {
 	Name, Help string
 	stages     []string // names or name prefixes of the stages in this category
 }
 
 // stageCategories lists the categories in the order in which they are matched. "stalled" comes first, because a stall
 // occurs within another stage and would otherwise match that stage's category.
-var categories = []category{
+var stageCategories = []stageCategory{
 	{
 		"stalled", "the process was stopped or waited for a CPU",
 		[]string{trace.WaitsForCPU, trace.Throttled, trace.Stopped, trace.Collecting, trace.WaitsForGo},
@@ -52,14 +52,14 @@ var categoryColours = []int{7, 6, 5, 4, 3, 0, 2, 1, 8, 9, 10}
 
 // categoryOf returns the index of a stage's category.
 func categoryOf(stage string) int {
-	for i, s := range categories {
+	for i, s := range stageCategories {
 		for _, name := range s.stages {
 			if strings.HasPrefix(stage, name) || strings.Contains(stage, ": "+name) {
 				return i
 			}
 		}
 	}
-	return len(categories) - 1
+	return len(stageCategories) - 1
 }
 
 // A Journey is a waterfall diagram that shows the stages of one request as bars along a time axis.
@@ -82,8 +82,8 @@ type Bar struct {
 type requestTraces struct {
 	charts     []Chart
 	waterfalls []Journey
-	legend     []category // the categories that appear in the charts
-	omitted    int        // number of periods without a waterfall
+	legend     []stageCategory // the categories that appear in the charts
+	omitted    int             // number of periods without a waterfall
 }
 
 // maxWaterfalls is the maximum number of periods that get a waterfall.
@@ -108,7 +108,7 @@ func readRequestTraces(fsys fs.FS, end int64, periods []period) (*requestTraces,
 		return out, nil
 	}
 	out.charts = stageCharts(traces, end)
-	for _, s := range categories {
+	for _, s := range stageCategories {
 		if slices.ContainsFunc(out.charts,
 			func(c Chart) bool { return slices.ContainsFunc(c.Lines, func(l Line) bool { return l.Text == s.Name }) }) {
 			out.legend = append(out.legend, s)
@@ -152,11 +152,11 @@ func stageCharts(traces []*trace.Story, end int64) (charts []Chart) {
 			}
 		}
 		c := Chart{ID: "stages-" + string(class), Unit: "ns", Over: "time", Stack: true}
-		sums := make([]Numbers, len(categories))
+		sums := make([]Numbers, len(stageCategories))
 		for i := range sums {
 			sums[i] = make(Numbers, len(columns))
 		}
-		categoryTotals := make([]float64, len(categories))
+		categoryTotals := make([]float64, len(stageCategories))
 		for i, column := range columns {
 			c.X = append(c.X, seconds(int64(i)*width+width/2))
 			slices.SortFunc(column, func(a, b *trace.Story) int { return cmp.Compare(a.Op.Return-a.Op.Due, b.Op.Return-b.Op.Due) })
@@ -179,7 +179,7 @@ func stageCharts(traces []*trace.Story, end int64) (charts []Chart) {
 		for _, w := range categoryTotals {
 			all += w
 		}
-		for k, s := range categories {
+		for k, s := range stageCategories {
 			if categoryTotals[k] > all/200 { // A category below 0.5 % of the total would be invisible.
 				c.Lines = append(c.Lines, Line{Text: s.Name, Values: sums[k], Colour: categoryColours[k]})
 			}

@@ -30,7 +30,7 @@ func sampleTraces() (out []*trace.Story) {
 	return out
 }
 
-func TestStagesAddUpToTheLatency(t *testing.T) {
+func TestRequestStageTimesInChartAddUpToRequestLatency(t *testing.T) {
 	charts := stageCharts(sampleTraces(), 5e9)
 	if len(charts) != 2 || charts[0].ID != "stages-writes" || charts[1].ID != "stages-reads" {
 		t.Fatalf("%d charts", len(charts))
@@ -68,7 +68,7 @@ func TestWaterfallMergesShortStages(t *testing.T) {
 	}
 }
 
-func TestEachFaultGetsMedianRequestAndLatency(t *testing.T) {
+func TestEachFaultGetsTypicalRequestTraceAndMedianLatency(t *testing.T) {
 	periods, _ := periodsOf(run.Result{Faults: []run.Fault{
 		{ID: "f1", Kind: "disk.delay", Nodes: []string{"n3"}, Start: 1e9, End: 2e9},
 		{ID: "f2", Kind: "disk.delay", Nodes: []string{"n1"}, Start: 3e9, End: 4e9},

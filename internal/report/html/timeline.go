@@ -51,16 +51,16 @@ type timeline struct {
 
 // A timeSlice holds the operation counts of one interval of the run: the total at index 0, then one entry for each kind
 // of operation.
-type timeSlice [1 + maxKinds]tally
+type timeSlice [1 + maxKinds]opCounts
 
 // An opCounts counts the operations of one kind that were due in one time slice, and records their latencies.
-type tally struct {
-	due           int64
-	done          int64 // operations that returned OK within the slice, whenever they were due
-	fail, unknown int64
-	late          int64    // operations that succeeded after the timeout
-	max, total    int64    // maximum and sum of the latencies, in ns
-	buckets       []uint32 // latency histogram, indexed by [bucketOf]
+type opCounts struct {
+	due                      int64
+	completed                int64 // operations that returned OK within the slice, whenever they were due
+	fail, unknown            int64
+	late                     int64    // operations that succeeded after the timeout
+	maxLatency, totalLatency int64    // maximum and sum of the latencies, in ns
+	buckets                  []uint32 // latency histogram, indexed by [bucketOf]
 }
 
 func newTimeline() *timeline { return &timeline{width: initialSliceWidth} }
@@ -91,7 +91,7 @@ func (t *timeline) add(op *history.Op) {
 		if t.isLate(op) {
 			due.late++
 		}
-		t.sliceAt(op.Return)[k].done++
+		t.sliceAt(op.Return)[k].completed++
 	}
 }
 
@@ -101,10 +101,10 @@ func (t *timeline) isLate(op *history.Op) bool {
 }
 
 // record counts an operation with a latency of ns nanoseconds.
-func (c *tally) record(ns int64) {
+func (c *opCounts) record(ns int64) {
 	c.due++
-	c.max = max(c.max, ns)
-	c.total += ns
+	c.maxLatency = max(c.maxLatency, ns)
+	c.totalLatency += ns
 	if c.buckets == nil {
 		c.buckets = make([]uint32, bucketCount)
 	}
@@ -128,14 +128,14 @@ func (t *timeline) mergePairs() {
 	t.width *= 2
 }
 
-func (c *tally) merge(o *tally) {
+func (c *opCounts) merge(o *opCounts) {
 	c.due += o.due
-	c.done += o.done
+	c.completed += o.completed
 	c.fail += o.fail
 	c.late += o.late
 	c.unknown += o.unknown
-	c.max = max(c.max, o.max)
-	c.total += o.total
+	c.maxLatency = max(c.maxLatency, o.maxLatency)
+	c.totalLatency += o.totalLatency
 	switch {
 	case c.buckets == nil:
 		c.buckets = o.buckets
@@ -227,19 +227,19 @@ func bucketStart(bucket int) int64 {
 }
 
 // quantile returns the q-quantile of the latencies in ns, by nearest rank. It returns NaN if no operation was counted.
-func (c *tally) quantile(q float64) float64 {
+func (c *opCounts) quantile(q float64) float64 {
 	if c.due == 0 {
 		return math.NaN()
 	}
 	if q >= 1 {
-		return float64(c.max)
+		return float64(c.maxLatency)
 	}
 	rank := max(int64(math.Ceil(q*float64(c.due)-1e-9)), 1)
 	for bucket, n := range c.buckets {
 		rank -= int64(n)
 		if rank <= 0 {
-			return float64(min((bucketStart(bucket)+bucketStart(bucket+1))/2, c.max))
+			return float64(min((bucketStart(bucket)+bucketStart(bucket+1))/2, c.maxLatency))
 		}
 	}
-	return float64(c.max)
+	return float64(c.maxLatency)
 }

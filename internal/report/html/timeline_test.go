@@ -25,9 +25,9 @@ func TestLatencyBucketsAreNarrowAndContiguous(t *testing.T) {
 	}
 }
 
-// TestTimelineKeepsEveryOperation compares a timeline's counts and quantiles with the exact values, for runs that are
+// TestMergingTimeSlicesKeepsOperationCountsAndQuantiles compares a timeline's counts and quantiles with the exact values, for runs that are
 // shorter and longer than its initial slices cover.
-func TestTimelineKeepsEveryOperation(t *testing.T) {
+func TestMergingTimeSlicesKeepsOperationCountsAndQuantiles(t *testing.T) {
 	for _, length := range []int64{50e6, 20e9, 3600e9} {
 		line := newTimeline()
 		const n = 20_000
@@ -49,12 +49,12 @@ func TestTimelineKeepsEveryOperation(t *testing.T) {
 		if len(line.slices) > maxDrawnSlices {
 			t.Errorf("%d ns: %d slices", length, len(line.slices))
 		}
-		var sum tally
+		var sum opCounts
 		for i := range line.slices {
 			sum.merge(&line.slices[i][0])
 		}
-		if sum.due != n || sum.unknown != n/100 || sum.done != n-n/100 {
-			t.Errorf("%d ns: %d due, %d unknown, %d done", length, sum.due, sum.unknown, sum.done)
+		if sum.due != n || sum.unknown != n/100 || sum.completed != n-n/100 {
+			t.Errorf("%d ns: %d due, %d unknown, %d done", length, sum.due, sum.unknown, sum.completed)
 		}
 		slices.Sort(times)
 		for _, q := range []float64{0.5, 0.99, 1} {
@@ -64,7 +64,7 @@ func TestTimelineKeepsEveryOperation(t *testing.T) {
 			}
 		}
 	}
-	var none tally
+	var none opCounts
 	if got := none.quantile(0.5); !math.IsNaN(got) {
 		t.Errorf("the median of nothing is %v", got)
 	}

@@ -27,24 +27,24 @@ const (
 )
 
 // A topologyDiagram shows the nodes in a ring, the links between them, and the faults on both.
-type diagram struct {
+type topologyDiagram struct {
 	Title, Note   string
 	Width, Height float64
 	Mesh          string // SVG path of all links
 	Links         []faultyLink
 	Boxes         []nodeBox
-	Tags          []box // labels with fault ids, placed on the links
+	Tags          []labelBox // labels with fault ids, placed on the links
 }
 
 // A labelBox is a rectangular label, given by its centre and its size.
-type box struct {
+type labelBox struct {
 	X, Y, W, H float64
 	Text       string
 }
 
 // A nodeBox is the box of one node in a topology diagram, with the ids of the node's faults.
 type nodeBox struct {
-	box
+	labelBox
 	Name, Faults, Class string
 }
 
@@ -57,24 +57,24 @@ type faultyLink struct {
 }
 
 // Left returns the x of the box's left edge.
-func (b box) Left() float64 { return round1(b.X - b.W/2) }
+func (b labelBox) Left() float64 { return roundToTenth(b.X - b.W/2) }
 
 // Top returns the y of the box's top edge.
-func (b box) Top() float64 { return round1(b.Y - b.H/2) }
+func (b labelBox) Top() float64 { return roundToTenth(b.Y - b.H/2) }
 
-func (b box) overlaps(o box, gap float64) bool {
+func (b labelBox) overlaps(o labelBox, gap float64) bool {
 	return math.Abs(b.X-o.X) < (b.W+o.W)/2+gap && math.Abs(b.Y-o.Y) < (b.H+o.H)/2+gap
 }
 
 // edgeToward returns the point just outside the box on the line from its centre to the centre of o.
-func (b box) edgeToward(o box) (x, y float64) {
+func (b labelBox) edgeToward(o labelBox) (x, y float64) {
 	dx := o.X - b.X
 	dy := o.Y - b.Y
 	share := min((b.W/2+2)/math.Abs(dx), (b.H/2+2)/math.Abs(dy))
 	return b.X + share*dx, b.Y + share*dy
 }
 
-func round1(v float64) float64 { return math.Round(10*v) / 10 }
+func roundToTenth(v float64) float64 { return math.Round(10*v) / 10 }
 
 func textWidth(s string) float64 { return charWidth*float64(utf8.RuneCountInString(s)) + 6 }
 
@@ -106,7 +106,7 @@ func compareNatural(a, b string) int {
 
 // diagrams returns an overview of all faults and, if there are several faults, a diagram for each. omitted is the
 // number of faults that got no diagram because of the size limits.
-func (r *runData) diagrams() (out []diagram, omitted int) {
+func (r *runData) diagrams() (out []topologyDiagram, omitted int) {
 	names := r.nodeNames()
 	if len(names) == 0 {
 		return nil, 0
@@ -156,7 +156,7 @@ func (r *runData) diagrams() (out []diagram, omitted int) {
 	if len(entries) == 1 && len(faults) == 1 && all.Note == "" {
 		return out, 0
 	}
-	return append([]diagram{all}, out...), len(faults) - len(out)
+	return append([]topologyDiagram{all}, out...), len(faults) - len(out)
 }
 
 // leadersAt returns the leader of each shard at a time.
@@ -176,8 +176,8 @@ func (r *runData) leadersAt(t int64) map[int]string {
 }
 
 // layOutTopology returns a diagram of the named nodes that marks the given faults and leaders.
-func layOutTopology(names []string, faults []run.Fault, leaders map[int]string) diagram {
-	var d diagram
+func layOutTopology(names []string, faults []run.Fault, leaders map[int]string) topologyDiagram {
+	var d topologyDiagram
 	onNode := make([][]string, len(names))
 	for _, f := range faults {
 		for _, place := range f.Nodes {
@@ -212,12 +212,12 @@ func layOutTopology(names []string, faults []run.Fault, leaders map[int]string) 
 		b.W, b.H = math.Ceil(max(textWidth(b.Text)+4, textWidth(b.Faults), boxHeight)), boxHeight
 		d.Boxes = append(d.Boxes, b)
 	}
-	d.arrange()
-	d.connect()
+	d.arrangeInRing()
+	d.drawLinks()
 	return d
 }
 
-func (d *diagram) addLink(from, to int, id string) {
+func (d *topologyDiagram) addLink(from, to int, id string) {
 	i := slices.IndexFunc(d.Links, func(l faultyLink) bool {
 		return (l.from == from && l.to == to) || (l.from == to && l.to == from)
 	})
@@ -241,14 +241,14 @@ func idsLabel(ids []string) string {
 }
 
 // arrangeInRing puts the boxes on the smallest ring on which none overlap, with the first box on the left.
-func (d *diagram) arrange() {
+func (d *topologyDiagram) arrangeInRing() {
 	for radius, crowded := 78.0, true; crowded; radius *= 1.03 {
 		crowded = false
 		for i := range d.Boxes {
 			sin, cos := math.Sincos(2 * math.Pi * float64(i) / float64(len(d.Boxes)))
 			b := &d.Boxes[i]
 			b.X, b.Y = math.Round(-radius*cos), math.Round(-radius*sin)
-			crowded = crowded || slices.ContainsFunc(d.Boxes[:i], func(o nodeBox) bool { return b.overlaps(o.box, 4) })
+			crowded = crowded || slices.ContainsFunc(d.Boxes[:i], func(o nodeBox) bool { return b.overlaps(o.labelBox, 4) })
 		}
 	}
 	left := 0.0
@@ -264,11 +264,11 @@ func (d *diagram) arrange() {
 }
 
 // drawLinks draws the links, and labels each faulty link at a position where its label overlaps no other.
-func (d *diagram) connect() {
+func (d *topologyDiagram) drawLinks() {
 	var mesh strings.Builder
-	var taken []box
+	var taken []labelBox
 	for i, a := range d.Boxes {
-		taken = append(taken, a.box)
+		taken = append(taken, a.labelBox)
 		for _, b := range d.Boxes[:i] {
 			fmt.Fprintf(&mesh, "M%g %gL%g %g", a.X, a.Y, b.X, b.Y)
 		}
@@ -277,15 +277,15 @@ func (d *diagram) connect() {
 	labelled := map[string]int{}
 	for i := range d.Links {
 		l := &d.Links[i]
-		from, to := d.Boxes[l.from].box, d.Boxes[l.to].box
+		from, to := d.Boxes[l.from].labelBox, d.Boxes[l.to].labelBox
 		x1, y1 := from.edgeToward(to)
 		x2, y2 := to.edgeToward(from)
 		l.Path = fmt.Sprintf("M%.0f %.0fL%.0f %.0f", x1, y1, x2, y2)
 		text := idsLabel(l.ids)
 		for _, along := range []float64{0.5, 0.32, 0.68} {
 			x, y := math.Round(x1+along*(x2-x1)), math.Round(y1+along*(y2-y1))
-			tag := box{x, y, math.Ceil(textWidth(text)), tagHeight, text}
-			if labelled[text] < 6 && !slices.ContainsFunc(taken, func(o box) bool { return tag.overlaps(o, 1) }) {
+			tag := labelBox{x, y, math.Ceil(textWidth(text)), tagHeight, text}
+			if labelled[text] < 6 && !slices.ContainsFunc(taken, func(o labelBox) bool { return tag.overlaps(o, 1) }) {
 				taken = append(taken, tag)
 				d.Tags = append(d.Tags, tag)
 				labelled[text]++

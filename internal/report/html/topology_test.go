@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestDiagramsHaveNoOverlappingLabels(t *testing.T) {
+func TestTopologyDiagramsHaveNoOverlappingLabels(t *testing.T) {
 	for _, prefix := range []string{"n", "a-very-long-group-name"} {
 		names := []string{clientNode}
 		var faults []run.Fault
@@ -20,11 +20,11 @@ func TestDiagramsHaveNoOverlappingLabels(t *testing.T) {
 			d := layOutTopology(names, faults, map[int]string{0: names[1]})
 			boxes := d.Tags
 			for _, b := range d.Boxes {
-				boxes = append(boxes, b.box)
+				boxes = append(boxes, b.labelBox)
 			}
 			for i, b := range boxes {
 				outside := b.Left() < 0 || b.Top() < 0 || b.Left()+b.W > d.Width || b.Top()+b.H > d.Height
-				if outside || slices.ContainsFunc(boxes[:i], func(o box) bool { return b.overlaps(o, 0) }) {
+				if outside || slices.ContainsFunc(boxes[:i], func(o labelBox) bool { return b.overlaps(o, 0) }) {
 					t.Errorf("%d nodes: %+v overlaps another label or leaves the diagram", n, b)
 				}
 			}
@@ -35,7 +35,7 @@ func TestDiagramsHaveNoOverlappingLabels(t *testing.T) {
 	}
 }
 
-func TestDiagramShowsLinkDirectionsAndLeader(t *testing.T) {
+func TestTopologyDiagramShowsFaultyLinkDirectionsAndLeader(t *testing.T) {
 	d := layOutTopology([]string{clientNode, "n1", "n2", "n3"}, []run.Fault{
 		{ID: "f1", Nodes: []string{"n1>n2", "n2>n1"}},
 		{ID: "f2", Nodes: []string{"n3>n1", "n3"}},
@@ -48,7 +48,7 @@ func TestDiagramShowsLinkDirectionsAndLeader(t *testing.T) {
 	}
 }
 
-func TestDescribeLocation(t *testing.T) {
+func TestFaultLocationNamesFewNodesOrLinksAndCountsMany(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"":                        "",
 		"n1 n2 n3":                "on n1, n2, n3",

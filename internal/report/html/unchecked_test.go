@@ -22,7 +22,7 @@ func withResult(t *testing.T, files fstest.MapFS, r run.Result) fstest.MapFS {
 	return files
 }
 
-func TestPageOfFailedStartShowsLogAndNoCharts(t *testing.T) {
+func TestPageShowsLogAndNoChartsWhenNodeFailedToStart(t *testing.T) {
 	const exited = `{"t_ns":-1,"type":"node.exited","node":"n1","text":"exit code 1\nstarting\nno such file",` +
 		`"data":{"code":1,"expected":false}}` + "\n"
 	stored := run.Result{
@@ -81,7 +81,7 @@ func TestWarningAppearsInPageHeader(t *testing.T) {
 
 func TestOutageLastingToEndOfLoadIsReported(t *testing.T) {
 	for served, want := range map[int64]int{0: 1, 1e9: 1, 2990e6: 0, 3e9: 0} {
-		s := availability{opClass: "write"}
+		s := outageDetector{opClass: "write"}
 		for due := int64(0); due < 3e9; due += 10e6 {
 			op := history.Op{Due: due, Return: due + 1e6, Outcome: history.Fail}
 			if due < served {

@@ -18,7 +18,7 @@ import (
 )
 
 // A pageView is the data that the page template renders.
-type view struct {
+type pageView struct {
 	// Policy is the page's Content Security Policy.
 	Policy         string
 	Style, Program template.HTML
@@ -55,9 +55,9 @@ type view struct {
 	Unknown []string
 	// Stages holds the ids of the request stage charts.
 	Stages    []string
-	Legend    []category
+	Legend    []stageCategory
 	Journeys  []Journey
-	Requests  []requestTime
+	Requests  []latencyBreakdown
 	Calls     *callDiagram
 	Waterfall *Journey
 	Threads   []Cell // placeholders for the nodes' thread-time charts
@@ -71,7 +71,7 @@ type view struct {
 	Recovered []string // lines that describe how the store recovered
 
 	About    scenarioInfo
-	Diagrams []diagram
+	Diagrams []topologyDiagram
 	Medians  [][]string // a table of the median latency by fault and operation, with a header row
 	Errors   bool       // whether any operation failed, was late or has an unknown outcome
 	Events   []eventRow
@@ -84,7 +84,7 @@ type view struct {
 type section struct{ ID, Title string }
 
 // Sections returns the sections that have something to show, in page order.
-func (v *view) Sections() (out []section) {
+func (v *pageView) Sections() (out []section) {
 	add := func(id, title string, shown bool) {
 		if shown {
 			out = append(out, section{id, title})
@@ -108,13 +108,13 @@ func (v *view) Sections() (out []section) {
 }
 
 // Has reports whether the page has a section.
-func (v *view) Has(id string) bool {
+func (v *pageView) Has(id string) bool {
 	return slices.ContainsFunc(v.Sections(), func(s section) bool { return s.ID == id })
 }
 
 // During returns the ids of the faults, load changes and actions that were active during the slowdown t. Such an entry
 // overlaps t by more than half of its own length or of the length of t, whichever is shorter.
-func (v *view) During(t run.SlowTime) string {
+func (v *pageView) During(t run.SlowTime) string {
 	var ids []string
 	add := func(id string, start, end int64) {
 		if common := min(end, t.End) - max(start, t.Start); common > 0 && 2*common > min(end-start, t.End-t.Start) {
@@ -192,9 +192,9 @@ func verdictMark(word any) string { return text.Mark(fmt.Sprint(word)) }
 // A pageTask computes one part of the page, concurrently with other tasks. A run's files may be damaged in unforeseen
 // ways, so an error or a panic in a task removes only its part from the page.
 type pageTask struct {
-	gapText string
-	compute func() error
-	err     error
+	missingOnError string
+	compute        func() error
+	err            error
 }
 
 func (p *pageTask) run() {
@@ -214,15 +214,15 @@ func (r *runData) runTasks(tasks ...*pageTask) {
 	}
 	wg.Wait()
 	for _, p := range tasks {
-		r.gaps.add(p.gapText, p.err)
+		r.gaps.add(p.missingOnError, p.err)
 	}
 }
 
 // clientStats holds the statistics of the history, collected in one pass.
 type clientStats struct {
 	timeline      *timeline
-	distribution  *distribution
-	reads, writes availability
+	distribution  *phaseLatencies
+	reads, writes outageDetector
 	medians       periodLatencies
 	hasErrors     bool
 }
@@ -240,10 +240,10 @@ func (c *clientStats) add(op *history.Op) {
 }
 
 // buildView reads the remaining files of the run, and returns the template's data and the charts.
-func (r *runData) buildView() (*view, Charts) {
+func (r *runData) buildView() (*pageView, Charts) {
 	res := text.Checked(r.result)
 	res.FailedNodes = r.failedNodes()
-	v := &view{
+	v := &pageView{
 		Result: res, Manifest: r.manifest, Started: formatStartTime(r.manifest), Headline: headline(res),
 		Cause: slowdownCause(res.Verdict, res.Diagnosis), Next: text.Next(res),
 		Entries: entryLists(res), Recovered: text.RecoveryLines(res.Recovery),
@@ -254,7 +254,7 @@ func (r *runData) buildView() (*view, Charts) {
 		v.Recovered = nil // The latency recovered but the data did not, so "recovered" would mislead.
 	}
 	v.Worst, v.Others = worstSlowdown(res.Diagnosis.Slow, res.Diagnosis.Text)
-	v.Others, v.Omitted.Slowdowns = shortlist(v.Others, func(t run.SlowTime) int64 { return t.Start - t.End })
+	v.Others, v.Omitted.Slowdowns = keepMostImportant(v.Others, func(t run.SlowTime) int64 { return t.Start - t.End })
 	for _, e := range res.Expectations {
 		if e.Verdict == run.Pass {
 			v.Met++
@@ -263,13 +263,13 @@ func (r *runData) buildView() (*view, Charts) {
 		v.Expected = append(v.Expected, expectationView{e, newGauge(e, res), checkExplanations[e.Text]})
 	}
 	var listed []run.Fault
-	listed, v.Omitted.Faults = shortlist(res.Faults, faultRank)
+	listed, v.Omitted.Faults = keepMostImportant(res.Faults, faultRank)
 	for _, f := range listed {
 		v.Broken = append(v.Broken, newFaultView(f))
 	}
 	c := clientStats{
-		timeline: newTimeline(), distribution: newDistribution(res.Phases), reads: availability{opClass: "read"},
-		writes: availability{opClass: "write"},
+		timeline: newTimeline(), distribution: newPhaseLatencies(res.Phases), reads: outageDetector{opClass: "read"},
+		writes: outageDetector{opClass: "write"},
 	}
 	if !res.Load.Keyed() {
 		c.writes.opClass = "request"
@@ -285,8 +285,8 @@ func (r *runData) buildView() (*view, Charts) {
 		end = max(end, p.End)
 	}
 	historyTask := &pageTask{
-		gapText: "some or all client operations",
-		compute: func() error { return forEachOp(r.fsys, c.add) },
+		missingOnError: "some or all client operations",
+		compute:        func() error { return forEachOp(r.fsys, c.add) },
 	}
 	if end == 0 { // Without phases, only the operations show how long the run was.
 		r.runTasks(historyTask)
@@ -297,53 +297,53 @@ func (r *runData) buildView() (*view, Charts) {
 	var traces *requestTraces
 	var threads []Chart
 	r.runTasks(historyTask,
-		&pageTask{gapText: "some or all node metrics", compute: func() (err error) {
+		&pageTask{missingOnError: "some or all node metrics", compute: func() (err error) {
 			if end > 0 { // A run of zero length has nothing to chart.
 				nodes, err = readNodeMetrics(r.fsys, end)
 			}
 			return err
 		}},
-		&pageTask{gapText: "the latency breakdown", compute: func() (err error) {
+		&pageTask{missingOnError: "the latency breakdown", compute: func() (err error) {
 			traces, err = readRequestTraces(r.fsys, end, c.medians.periods)
 			return err
 		}},
-		&pageTask{gapText: "the time account of the nodes", compute: func() error {
+		&pageTask{missingOnError: "the time account of the nodes", compute: func() error {
 			if end > 0 {
 				// Ignore the error: other tasks report damage to the same files.
-				accounts, _ := diagnose.Timeline(r.fsys, accountWindowCount(end))
-				v.Threads, threads = accountCharts(accounts)
+				accounts, _ := diagnose.Timeline(r.fsys, threadTimeWindowCount(end))
+				v.Threads, threads = threadTimeCharts(accounts)
 			}
 			return nil
 		}},
-		&pageTask{gapText: "some or all of the flame graphs", compute: func() (err error) {
+		&pageTask{missingOnError: "some or all of the flame graphs", compute: func() (err error) {
 			v.Flames, err = readFlames(r.fsys, res, end)
 			return err
 		}},
 		&pageTask{
-			gapText: "some or all logs",
-			compute: func() (err error) { v.logs, err = r.readLogs(res, end); return err },
+			missingOnError: "some or all logs",
+			compute:        func() (err error) { v.logs, err = r.readLogs(res, end); return err },
 		},
 		&pageTask{
-			gapText: "the topology",
-			compute: func() error { v.Diagrams, v.Omitted.Diagrams = r.diagrams(); return nil },
+			missingOnError: "the topology",
+			compute:        func() error { v.Diagrams, v.Omitted.Diagrams = r.diagrams(); return nil },
 		},
 		&pageTask{
-			gapText: "the timeline of the violation",
-			compute: func() (err error) { v.Conflicts, err = conflictDiagrams(r.fsys, res); return err },
+			missingOnError: "the timeline of the violation",
+			compute:        func() (err error) { v.Conflicts, err = conflictDiagrams(r.fsys, res); return err },
 		},
 	)
-	r.runTasks(&pageTask{gapText: "the latency of background operations", compute: func() error {
+	r.runTasks(&pageTask{missingOnError: "the latency of background operations", compute: func() error {
 		return c.addBackground(r.fsys, backgroundKinds(res, p.Load.Kind), end)
 	}})
 	c.timeline.finish()
 	v.Charted = len(c.timeline.slices) > 0
-	v.Outages, v.Omitted.Outages = shortlist(slices.Concat(c.writes.outages(), c.reads.outages()),
+	v.Outages, v.Omitted.Outages = keepMostImportant(slices.Concat(c.writes.outages(), c.reads.outages()),
 		func(o Outage) int64 { return o.Start - o.End })
 	data := Charts{ // Use empty lists instead of nil, so that the JSON has no null.
 		End: seconds(end), Phases: []Band{}, Faults: entryBands(res, end), Marks: append([]Mark{}, r.marks()...),
 		Charts: clientCharts(res, c.timeline),
 	}
-	data.Marks = thinMarks(slices.DeleteFunc(data.Marks, func(m Mark) bool { return m.At > data.End }))
+	data.Marks = dropExcessMarks(slices.DeleteFunc(data.Marks, func(m Mark) bool { return m.At > data.End }))
 	v.About = readScenarioInfo(r.fsys)
 	v.Errors = c.hasErrors
 	addPlannedRate(&data.Charts[1], v.About.Load, res, c.timeline)
@@ -356,7 +356,7 @@ func (r *runData) buildView() (*view, Charts) {
 	}
 	if nodes != nil {
 		var charts []Chart
-		v.Rows, charts, v.Quiet, v.Unknown = nodes.rows()
+		v.Rows, charts, v.Quiet, v.Unknown = nodes.signalRows()
 		data.Charts = append(data.Charts, charts...)
 	}
 	v.Calls = layOutCallGraph(res.Diagnosis.Graph)
@@ -365,7 +365,7 @@ func (r *runData) buildView() (*view, Charts) {
 		r.gaps.add("the waterfall of the slowest request", err)
 		v.Waterfall = waterfall
 	}
-	v.Requests = requestTimes(res.Diagnosis.Accounts, res.Phases)
+	v.Requests = latencyBreakdowns(res.Diagnosis.Accounts, res.Phases)
 	data.Charts = append(data.Charts, threads...)
 	if v.Flames != nil {
 		data.Flames = v.Flames.graphs
@@ -384,7 +384,7 @@ func (r *runData) buildView() (*view, Charts) {
 	if v.logs != nil {
 		v.logs.events = slices.DeleteFunc(slices.Clone(v.Events),
 			func(e eventRow) bool { return e.rank > rankMilestone })
-		v.Logs = v.logs.view(res, logBudget)
+		v.Logs = v.logs.buildLogView(res, logBudgetBytes)
 		if v.Logs != nil && v.Logs.Timed && end >= v.logs.sliceWidth {
 			v.Logs.Charted = true
 			data.Charts = append(data.Charts, v.logs.rateChart())

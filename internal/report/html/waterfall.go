@@ -17,8 +17,8 @@ const maxWaterfallRows = 40
 
 // requestStateStyles holds the label of each request state, and the entry of stateStyles whose colour it uses.
 var requestStateStyles = map[run.RequestState]struct {
-	label string
-	like  run.State
+	label    string
+	colourOf run.State
 }{
 	run.StateUnread:       {"unread", run.Queued},
 	run.StateQueued:       {"queued", run.Queued},
@@ -74,7 +74,7 @@ func requestRows(r, root run.SlowRequest, depth int) []Bar {
 	})
 	for i, s := range r.Steps {
 		if float64(s.NS) >= minVisibleShare*float64(root.NS) {
-			colour := stateStyles[requestStateStyles[s.State].like].colour
+			colour := stateStyles[requestStateStyles[s.State].colourOf].colour
 			rows = append(rows, row(depth+1, waitLabel(s.RequestWait), s.Start, s.NS, colour))
 		}
 		// Place a callee by its midpoint, because a nearby callee can receive the request before the caller begins to
