@@ -59,7 +59,7 @@ func newCaller(protocol string, to workload.Cluster) *caller {
 		leaderOnly:     cmp.Or(to.Prefer, "leader") == "leader",
 		sessions:       map[string]*session{},
 	}
-	if to.Final { // at repeatable read, a read waits for no lock and returns only committed data
+	if to.Final { // At repeatable read, a read waits for no lock and returns only committed data.
 		c.isolationLevel = catalog.RepeatableRead
 	}
 	return c
@@ -99,7 +99,8 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	return nil
 }
 
-// Admit implements [client.Admitter]. Like any operation, its read creates a missing table.
+// Admit implements [client.Admitter]. It tests the client's credentials with a read. Like any operation, the read
+// creates the table if it is missing.
 func (c *caller) Admit(ctx context.Context, addr, _ string) error {
 	deadline, _ := ctx.Deadline()
 	a := c.Call(ctx, addr, deadline, history.Request{Kind: history.Get})
@@ -139,7 +140,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	}
 	class := s.classify(err)
 	if class == classNoResponse && !time.Now().Before(deadline) {
-		err = os.ErrDeadlineExceeded // pgconn may report a timeout as "conn closed"
+		err = os.ErrDeadlineExceeded // pgconn may report a timeout as "conn closed".
 	}
 	inTransaction := req.Kind == history.CAS || !req.Kind.KeyValue()
 	// A failed COMMIT ends a PostgreSQL transaction, and the server would log a warning for a ROLLBACK.
@@ -181,7 +182,7 @@ func (c *caller) canServe(s *session, req history.Request) (bool, error) {
 	// A hot standby refuses serializable transactions.
 	needsPrimary := c.leaderOnly || (c.config.Protocol == Postgres && c.isolationLevel == catalog.Serializable)
 	switch writes := !req.Kind.IsRead(); {
-	case s.standby && (writes || needsPrimary): // ask again, because the standby may have been promoted
+	case s.standby && (writes || needsPrimary): // Query the role again, because the standby may have been promoted.
 		role, err := s.role()
 		s.standby = !role.Writable
 		return role.Writable, err
@@ -198,7 +199,7 @@ func (c *caller) canServe(s *session, req history.Request) (bool, error) {
 func (c *caller) redirect(addr string, err error) client.Attempt {
 	all := c.to.Endpoints
 	if c.leaderOnly || len(all) == 1 {
-		c.drop(addr) // through a proxy, the next connection may reach the primary
+		c.drop(addr) // Through a proxy, the next connection may reach the primary.
 		return client.Attempt{Result: client.Never, Err: err}
 	}
 	if s := c.sessions[all[c.primaryIndex].Addr]; s == nil || s.standby {
@@ -214,7 +215,7 @@ func (c *caller) redirect(addr string, err error) client.Attempt {
 // the table, later reads reveal the lost writes.
 func (c *caller) createTable(addr string, missing error) client.Attempt {
 	s := c.sessions[addr]
-	err := s.createTable() // this may fail because another client created the table first
+	err := s.createTable() // This may fail because another client created the table first.
 	switch {
 	case err == nil:
 	case s.classify(err) == classDenied:

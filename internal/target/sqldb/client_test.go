@@ -41,7 +41,7 @@ func (f *fakePostgres) serve(conn net.Conn) {
 	b.Send(&pgproto3.AuthenticationOk{})
 	for {
 		b.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
-		_ = b.Flush() // if Flush fails, so does Receive
+		_ = b.Flush() // If Flush fails, so does Receive.
 		m, _ := b.Receive()
 		if q, ok := m.(*pgproto3.Query); !ok || !f.answer(b, q.String) {
 			return

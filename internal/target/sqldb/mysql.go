@@ -15,10 +15,10 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// A mySQL is a connection to MySQL, MariaDB or a Galera node.
+// A mysqlDriver is a connection to MySQL, MariaDB or a Galera node.
 type mySQL struct {
 	conn            mysqlConn
-	database, table string // names that are ready for use in a statement
+	database, table string // the quoted names of the database and the table, ready for use in a statement
 	manyLeaders     bool
 	level           string // the session's isolation level; "" for the server's default
 	loggedErr       error  // the network error behind the driver's "invalid connection"
@@ -226,7 +226,7 @@ func (m *mySQL) galeraRole() (Role, error) {
 // permission to check.
 func (m *mySQL) isReplicating() (bool, error) {
 	rows, err := m.query("SHOW REPLICA STATUS")
-	if err != nil && m.classify(err) == classOther { // older servers know only the older syntax
+	if err != nil && m.classify(err) == classOther { // Older servers know only the older syntax.
 		rows, err = m.query("SHOW SLAVE STATUS")
 	}
 	if err != nil && m.classify(err) == classNoResponse {
@@ -235,7 +235,8 @@ func (m *mySQL) isReplicating() (bool, error) {
 	return len(rows) > 0 && cmp.Or(rows[0]["Replica_SQL_Running"], rows[0]["Slave_SQL_Running"]) == "Yes", nil
 }
 
-// demoted queries read_only explicitly, because that variable does not stop an administrator's writes.
+// isDemoted reports whether the server has become read-only. It queries read_only explicitly, because that variable
+// does not stop an administrator's writes.
 func (m *mySQL) demoted() (bool, error) {
 	rows, err := m.query("SELECT CONCAT(@@global.read_only) AS v")
 	return len(rows) > 0 && isOn(rows[0]["v"]), err
@@ -276,4 +277,4 @@ func (*mySQL) classify(err error) errorClass {
 	return classNoResponse
 }
 
-func (m *mySQL) release() { _ = m.conn.Close() } // Close fails harmlessly on a closed socket
+func (m *mySQL) release() { _ = m.conn.Close() } // Close fails harmlessly on a closed socket.

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// A postgres is a connection to PostgreSQL. It uses only the simple query protocol, which every connection pooler
+// A postgresDriver is a connection to PostgreSQL. It uses only the simple query protocol, which every connection pooler
 // supports.
 type postgres struct {
 	conn    *pgconn.PgConn

@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	probeTimeout     = 3 * time.Second // applies if the caller's context has no deadline
-	probeIdleTimeout = 2 * time.Second // idle connections close after this, so that none outlives its cluster
+	probeTimeout = 3 * time.Second // probeTimeout limits a role query if the caller's context has no deadline.
+	// probeIdleTimeout is how long an idle connection stays open, so that no connection outlives its cluster.
+	probeIdleTimeout = 2 * time.Second
 )
 
-// A Probe queries nodes for their roles. It reuses its connections, because PostgreSQL starts a process for each. It is
-// safe for concurrent use.
+// A Probe queries nodes for their roles. It reuses its connections, because PostgreSQL starts a process for each
+// connection. It is safe for concurrent use.
 type Probe struct {
 	Config
 

@@ -25,7 +25,7 @@ const table = "brownout"
 // A Config describes how to connect to a database.
 type Config struct {
 	Protocol    string
-	Database    string // "" for the protocol's default
+	Database    string // the name of the database, or "" for the protocol's default
 	ManyLeaders bool   // the scenario declares several writable nodes
 }
 
@@ -44,7 +44,7 @@ type driver interface {
 	// prepare sets up a client's session. If fresh is true, reads should see every earlier commit.
 	prepare(fresh bool) error
 	role() (Role, error)
-	// demoted reports whether the node has become read-only. A driver whose writes fail in that case need not check,
+	// isDemoted reports whether the node has become read-only. A driver whose writes fail in that case need not check,
 	// and returns false.
 	demoted() (bool, error)
 	classify(err error) errorClass
@@ -105,9 +105,9 @@ func (c Config) connect(
 		s.driver, err = loginMySQL(c, a, socket)
 	}
 	if err != nil {
-		_ = socket.Close() // the driver may have closed the socket already
+		_ = socket.Close() // The driver may have closed the socket already.
 		if refusal, ok := errors.AsType[*access.RefusedError](err); ok {
-			return nil, refusal // drop the driver's wrapping of the error
+			return nil, refusal // Return the refusal without the driver's wrapping.
 		}
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (c Config) connect(
 // applyDeadline makes the session's calls fail at the deadline, or when ctx is cancelled. Calling stop detaches the
 // session from ctx.
 func (s *session) applyDeadline(ctx context.Context, deadline time.Time) (stop func() bool) {
-	_ = s.socket.SetDeadline(deadline) // on a closed socket, the next call fails
+	_ = s.socket.SetDeadline(deadline) // If the socket is closed, the next call reports the error.
 	if !workload.Cancellable(ctx) {
 		return func() bool { return true }
 	}
@@ -126,16 +126,17 @@ func (s *session) applyDeadline(ctx context.Context, deadline time.Time) (stop f
 
 // close drops the connection without waiting for the server. The server rolls back an open transaction when it notices.
 func (s *session) close() {
-	_ = s.socket.Close() // the driver may have closed the socket already
+	_ = s.socket.Close() // The driver may have closed the socket already.
 	s.release()
 }
 
 // quit closes an idle session cleanly with the protocol's quit message. Without that message, the server logs a
 // warning.
 func (s *session) quit() {
-	_ = s.socket.SetDeadline(time.Now().Add(100 * time.Millisecond)) // on a closed socket, release returns at once
+	// If the socket is closed, release returns at once.
+	_ = s.socket.SetDeadline(time.Now().Add(100 * time.Millisecond))
 	s.release()
-	_ = s.socket.Close() // the driver may have closed the socket already
+	_ = s.socket.Close() // The driver may have closed the socket already.
 }
 
 // dialOnce returns a dial function that returns socket once and then fails. Otherwise pgconn would reconnect after a
