@@ -35,7 +35,8 @@ func inheritOwner(path string) {
 	}
 }
 
-// mkdirAll is [os.MkdirAll] for an absolute path, with [inheritOwner] for each directory that it creates.
+// mkdirAllInheritingOwner is [os.MkdirAll] for an absolute path, with [inheritOwner] for each directory that it
+// creates.
 func mkdirAll(dir string) error {
 	if _, err := os.Stat(dir); err == nil || dir == filepath.Dir(dir) {
 		return err
@@ -59,7 +60,7 @@ func withRootCaches(env []string) []string {
 		if !slices.Contains([]string{"XDG_CACHE_HOME", "XDG_CONFIG_HOME", "GOCACHE", "GOMODCACHE", "GOPATH"}, name) {
 			return false
 		}
-		first, _, _ := strings.Cut(value, ":") // GOPATH is a list
+		first, _, _ := strings.Cut(value, ":") // GOPATH is a list of directories.
 		_, userOwned := nonRootOwner(first)
 		return userOwned
 	})

@@ -71,7 +71,7 @@ func goCandidates() []string {
 		}
 	}
 	for _, root := range roots {
-		matches, _ := filepath.Glob(filepath.Join(root, "bin", "go")) // a bad pattern matches nothing
+		matches, _ := filepath.Glob(filepath.Join(root, "bin", "go")) // A bad pattern matches nothing.
 		paths = append(paths, matches...)
 	}
 	return paths
@@ -128,6 +128,6 @@ func goVersion(ctx context.Context, path string, env []string) string {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, path, "version")
 	cmd.Env = slices.Concat(env, []string{"GOTOOLCHAIN=local"})
-	out, _ := cmd.Output() // a broken command prints no version
+	out, _ := cmd.Output() // A broken command prints no version.
 	return goVersionInText.FindString(string(out))
 }
