@@ -58,7 +58,8 @@ func asRefusal(a *access.Access, addr string, err error) error {
 	return err
 }
 
-// Admit implements [client.Admitter].
+// Admit implements [client.Admitter]. It tests the client's credentials by reading key, unless the nodes cannot require
+// any.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	if c.to.Access == nil && c.to.Options[optionCustom] == "" {
 		return nil
@@ -69,6 +70,6 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	return asRefusal(c.to.Access, addr, err)
 }
 
-// optionCustom is the client option that is set if the scenario has its own zoo_cfg or jvm settings, which may make the
-// nodes require a login.
+// optionCustomConfig is the client option that is set if the scenario has its own zoo_cfg or jvm settings, which may
+// make the nodes require a login.
 const optionCustom = "custom"

@@ -12,8 +12,8 @@ import (
 
 const keyStoreFile = "run/tls/keystore.pem"
 
-// accessLines returns the zoo.cfg lines for a login and for TLS. The client port still accepts plaintext for the
-// four-letter commands: each needs a new connection, and that many TLS handshakes would load the node.
+// accessConfigLines returns the zoo.cfg lines for a login and for TLS. The client port still accepts plaintext for the
+// four-letter commands: each command needs a new connection, and that many TLS handshakes would load the node.
 func accessLines(a *access.Access) (lines string) {
 	if a.HasLogin() {
 		lines = "enforce.auth.enabled=true\nenforce.auth.schemes=digest\n"
@@ -27,11 +27,13 @@ func accessLines(a *access.Access) (lines string) {
 	return lines
 }
 
-// withKeyStore adds the files for TLS. ZooKeeper reads a key only as PKCS #8, in one file with its certificate.
+// withKeyStore adds the files that n needs for TLS to files, and returns files. ZooKeeper reads a key only as PKCS #8,
+// in one file with its certificate.
 func withKeyStore(n *cluster.Node, files map[string][]byte) map[string][]byte {
 	if a := n.Access(); a.HasTLS() {
-		pair, _ := tls.X509KeyPair(a.TLS.Cert, a.TLS.Key)      // the pair was validated when its files were read
-		key, _ := x509.MarshalPKCS8PrivateKey(pair.PrivateKey) // this accepts every key type that package tls does
+		pair, _ := tls.X509KeyPair(a.TLS.Cert, a.TLS.Key) // The key pair was validated when its files were read.
+		// MarshalPKCS8PrivateKey accepts every key type that package tls accepts.
+		key, _ := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
 		files[keyStoreFile] = append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), a.TLS.Cert...)
 	}
 	return kind.WithTLSFiles(n, files)

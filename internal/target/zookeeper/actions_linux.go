@@ -73,7 +73,7 @@ func reconfigure(ctx context.Context, via *cluster.Node, joining, leaving *strin
 		f.writeBuffer(joining)
 		f.writeBuffer(leaving)
 		f.writeBuffer(nil)
-		f.writeLong(-1) // accept any current configuration version
+		f.writeLong(-1) // Accept any current configuration version.
 	})
 	switch {
 	case err != nil:
@@ -108,7 +108,7 @@ func (t *Target) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 func (t *Target) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
 	config, answer, err := adminRequest(ctx, n, typeGetData, func(f *frame) {
 		f.writeString(configNode)
-		f.writeBool(false) // do not set a watch
+		f.writeBool(false) // Do not set a watch.
 	})
 	for _, p := range n.Replicas() {
 		if strings.Contains(config, serverLine(p)+":participant") {
@@ -143,7 +143,7 @@ func (t *Target) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 	for line := range strings.Lines(text) {
 		switch name, v, _ := strings.Cut(strings.TrimSpace(line), "="); name {
 		case "tickTime":
-			ms, _ := strconv.Atoi(v) // a parse error yields 0, which matches no valid setting
+			ms, _ := strconv.Atoi(v) // A parse error yields 0, which matches no valid setting.
 			config["tick_time"] = quantity.Duration(time.Duration(ms) * time.Millisecond)
 		case "syncLimit":
 			config["sync_limit"] = v

@@ -47,14 +47,17 @@ type caller struct {
 	xid          int32
 	sendBuf      []byte
 	timeout      time.Duration // the session timeout to request
-	holder       *caller       // the caller whose session holds the latest lease; nil before the first
+	// leaseHolder is the caller whose session holds the most recently acquired lease. It is nil before the first lease.
+	holder *caller
 }
 
 // A session holds the state that a client needs to resume its ZooKeeper session on another node.
 type session struct {
 	id       int64
 	password string
-	lastZxid int64         // the latest transaction seen; a node that is further behind rejects the session
+	// lastZxid is the ID of the latest transaction that the client has seen. A node that is further behind rejects the
+	// session.
+	lastZxid int64
 	timeout  time.Duration // the timeout that the server granted
 }
 
@@ -70,10 +73,10 @@ func (c *caller) Close() error {
 	return c.conns.Close()
 }
 
-// errExpired means that the session has expired. The next connection creates a new one.
+// errSessionExpired means that the session has expired. The next connection creates a new session.
 var errExpired = errors.New("the session expired")
 
-// greet does the handshake on a new connection: it resumes the session or creates a new one, and then logs in.
+// handshake sets up a new connection: it resumes the session or creates a new session, and then logs in.
 func (c *caller) greet(conn *client.Conn) error {
 	f := newFrame(nil)
 	f.writeInt(0) // the protocol version
@@ -81,7 +84,7 @@ func (c *caller) greet(conn *client.Conn) error {
 	f.writeInt(int32(c.timeout / time.Millisecond))
 	f.writeLong(c.session.id)
 	f.writeString(c.session.password)
-	f.writeBool(false) // do not accept a read-only server
+	f.writeBool(false) // Do not accept a read-only server.
 	if _, err := conn.Write(f.finish()); err != nil {
 		return err
 	}
@@ -107,7 +110,7 @@ func (c *caller) greet(conn *client.Conn) error {
 }
 
 // Leaders implements [client.Asker]. It returns addr if that node is the leader. A follower does not report which node
-// is.
+// is the leader.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	text, err := sendFourLetter(ctx, c.to.Connect, addr, "srvr", time.Until(deadline))
 	if err != nil {
@@ -127,7 +130,7 @@ func (c *caller) IsOpen(addr string) bool { return c.conns.IsOpen(addr) }
 func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) error {
 	c.moveTo(addr)
 	err := c.conns.Open(ctx, addr, deadline)
-	if errors.Is(err, errExpired) { // the node is up, so a second attempt gets a new session
+	if errors.Is(err, errExpired) { // The node is up, so a second attempt gets a new session.
 		return c.conns.Open(ctx, addr, deadline)
 	}
 	return err
@@ -178,7 +181,8 @@ func (o *operation) do(req history.Request) (rep history.Reply, err error) {
 	case history.Put:
 		return rep, o.put(&req.Value)
 	case history.Delete:
-		if req.Value != "" { // a tombstone is an ordinary value, so that a read shows which delete it observed
+		// A tombstone is written as an ordinary value, so that a read shows which delete it observed.
+		if req.Value != "" {
 			return rep, o.put(&req.Value)
 		}
 		// Keep the znode and clear its data. A recreated znode would restart at version 0, and a conditional write
@@ -236,7 +240,7 @@ func (o *operation) cas(req history.Request) (rep history.Reply, err error) {
 			rep.Swapped = true
 			return rep, nil
 		}
-		synced = true // another client wrote first, so this node may be behind
+		synced = true // Another client wrote first, so this node may be behind.
 	}
 }
 
@@ -289,7 +293,7 @@ func (o *operation) get(sync bool) (value *string, version int32, err error) {
 	}
 	f := c.beginRequest(typeGetData)
 	f.writeString(o.path)
-	f.writeBool(false) // do not set a watch
+	f.writeBool(false) // Do not set a watch.
 	c.sendBuf = f.finish()
 	var m message
 	code, err := o.roundTrip(client.Never, func(in *bufio.Reader) (code replyCode, err error) {
@@ -308,7 +312,7 @@ func (o *operation) get(sync bool) (value *string, version int32, err error) {
 		return nil, 0, o.fail(code)
 	}
 	value = m.readBuffer()
-	m.readBytes(4 * 8) // skip the zxids and the times of creation and last modification
+	m.readBytes(4 * 8) // Skip the zxids and the times of creation and last modification.
 	version = m.readInt()
 	if m.err != nil {
 		o.result = client.Never
@@ -347,7 +351,7 @@ func (o *operation) create(value *string) (replyCode, error) {
 			return code, err
 		}
 		if _, err := o.createAt(parentPath, nil); err != nil {
-			if o.result == client.Maybe { // only the parent may have been created, so the key is unchanged
+			if o.result == client.Maybe { // Only the parent may have been created, so the key is unchanged.
 				o.result = client.Never
 			}
 			return code, err
@@ -424,7 +428,7 @@ func (o *operation) fail(code replyCode) error {
 
 // beginRequest appends a request header to the send buffer, and returns the frame for the request's body.
 func (c *caller) beginRequest(kind int32) frame {
-	c.xid = max(1, c.xid+1) // xids below 1 are reserved
+	c.xid = max(1, c.xid+1) // Request IDs (xids) below 1 are reserved.
 	f := newFrame(c.sendBuf)
 	f.writeInt(c.xid)
 	f.writeInt(kind)

@@ -157,7 +157,7 @@ func TestAppendAndCASRetryAfterConcurrentWrite(t *testing.T) {
 		e.intercept = func(request string) (replyCode, bool, bool) {
 			if strings.HasPrefix(request, "set ") {
 				if sets++; sets == 1 {
-					// another client rewrote the same value
+					// Simulate another client that rewrote the same value.
 					e.znodes[znodePath(testKey)] = znode{data: stringPtr("old"), version: 5}
 				}
 			}
@@ -221,7 +221,7 @@ func TestClientsFindTheLeader(t *testing.T) {
 	nodes[1].mu.Lock()
 	nodes[1].mode = "leader"
 	nodes[1].mu.Unlock()
-	for range 3 { // the first put may be lost with the old leader
+	for range 3 { // The first put may be lost with the old leader.
 		if put() == "n2" {
 			return
 		}

@@ -37,7 +37,7 @@ func TestExternalEnsembleStaysConsistentWhenLeaderIsKilled(t *testing.T) {
 	var holders [2]workload.Client
 	for i := range holders {
 		to := targettest.Clients(c)
-		to.Prefer = c.Nodes()[i].Name() // at least one of the two nodes is a follower
+		to.Prefer = c.Nodes()[i].Name() // At least one of the two nodes is a follower.
 		if holders[i], err = NewDialer().Dial(t.Context(), to); err != nil {
 			t.Fatal(err)
 		}

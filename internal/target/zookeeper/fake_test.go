@@ -105,7 +105,7 @@ func (n *fakeNode) serve(conn net.Conn) {
 	f.writeInt(0)
 	n.e.mu.Lock()
 	switch {
-	case seen > n.e.zxid: // the client has seen a later transaction than this node
+	case seen > n.e.zxid: // The client has seen a later transaction than this node.
 		n.e.mu.Unlock()
 		return
 	case id == 0:

@@ -15,7 +15,7 @@ type gcLog struct {
 	partialLine []byte // the last line, while it is incomplete
 
 	gcPauses, otherPauses pauseStats             // stop-the-world pauses for GC, and for any other reason
-	pausesByKind          map[string]*pauseTotal // GC pauses by kind; see pauseKind
+	pausesByKind          map[string]*pauseTotal // the totals of GC pauses, keyed by the result of pauseKind
 	allocationStalls      pauseTotal             // waits of individual threads for free memory
 	collections           int64
 	heapBefore, heapAfter int64 // heap bytes in use before and after the latest collection
@@ -45,7 +45,8 @@ func (l *gcLog) Write(b []byte) (int, error) {
 	for {
 		line, more, whole := bytes.Cut(b, []byte("\n"))
 		if !whole {
-			if len(l.partialLine)+len(b) <= maxLogLineBytes { // a longer line cannot be from a GC log, so drop the excess
+			// A longer line cannot be from a GC log, so drop the excess.
+			if len(l.partialLine)+len(b) <= maxLogLineBytes {
 				l.partialLine = append(l.partialLine, b...)
 			}
 			return n, nil

@@ -33,8 +33,8 @@ func guarantees(config map[string]string, nodes int) run.Guarantees {
 	return g
 }
 
-// failover returns the time allowed for electing a new leader: twice the timeout after which a follower and its leader
-// disconnect.
+// failoverTime returns the time allowed for electing a new leader: twice the timeout after which a follower and its
+// leader disconnect.
 func failover(config map[string]string) time.Duration {
 	return 2 * time.Duration(settingInt(config, "sync_limit")) * kind.Duration(config, "tick_time")
 }

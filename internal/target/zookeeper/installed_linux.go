@@ -37,7 +37,7 @@ func findInstallation(home string) (installation, error) {
 	}
 	dir := debianJarDir
 	classes := debianJarDir + "/zookeeper.jar:" + debianJarDir + "/slf4j-simple.jar:" +
-		// Netty is needed for TLS
+		// Netty is needed for TLS.
 		debianJarDir + "/netty-codec.jar:" + debianJarDir + "/netty-transport-native-unix-common.jar"
 	if home != "" {
 		if !visibleToNodes(home) {
@@ -46,7 +46,7 @@ func findInstallation(home string) (installation, error) {
 		dir = filepath.Join(home, "lib")
 		classes = filepath.Join(home, "lib", "*")
 	}
-	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // Glob fails only for a malformed pattern
+	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // Glob fails only for a malformed pattern.
 	switch {
 	case len(jars) != 1 && home != "":
 		return p, missingError(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)),

@@ -77,7 +77,7 @@ var reservedFields = []string{
 	"dynamicConfigFile", "4lw.commands.whitelist",
 }
 
-// checkSettings returns the mistakes in the garbage settings and in the extra zoo.cfg lines.
+// checkSettings returns the errors in the settings for extra allocation ("garbage") and in the extra zoo.cfg lines.
 func checkSettings(config map[string]string) (out []kind.Mistake) {
 	bad := func(setting, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...), Hint: hint})
@@ -117,12 +117,14 @@ func settingValue(config map[string]string, name string) string {
 
 // settingInt returns a setting that is a count or a size in bytes.
 func settingInt(config map[string]string, name string) int64 {
-	v, _ := strconv.ParseInt(settingValue(config, name), 10, 64) // the canonical form is a plain integer
+	// The canonical form is a plain integer, so it always parses.
+	v, _ := strconv.ParseInt(settingValue(config, name), 10, 64)
 	return v
 }
 
 // garbageRate returns each node's extra allocation rate, in bytes per second.
 func garbageRate(config map[string]string) int64 {
-	v, _ := quantity.ParseByteRate(settingValue(config, "garbage")) // checkSettings reports an invalid rate
+	// checkSettings reports an invalid rate, so the error can be ignored here.
+	v, _ := quantity.ParseByteRate(settingValue(config, "garbage"))
 	return v
 }

@@ -8,7 +8,7 @@ import (
 func TestCheckSettings(t *testing.T) {
 	for _, tt := range []struct {
 		config map[string]string
-		want   string // a prefix of the only expected mistake; "" if the settings are valid
+		want   string // a prefix of the only expected error, or "" if the settings are valid
 	}{
 		{nil, ""},
 		{map[string]string{"garbage": "200MiB/s", "garbage_kept": "67108864"}, ""},

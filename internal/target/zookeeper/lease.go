@@ -46,8 +46,8 @@ func (o *operation) lease(req history.Request) (rep history.Reply, err error) {
 	return rep, err
 }
 
-// inspect returns the lock's holder. It first writes to the parent znode to make the read current, because a write
-// needs a quorum and a sync does not.
+// readLockHolder returns the lock's holder. It first writes to the parent znode to make the read current, because a
+// write needs a quorum and a sync does not.
 func (o *operation) inspect() (lock catalog.Inspection, err error) {
 	path := o.path
 	o.path = parentPath
@@ -56,7 +56,7 @@ func (o *operation) inspect() (lock catalog.Inspection, err error) {
 	if err == nil {
 		lock.Holder, _, err = o.get(false)
 	}
-	o.result = client.Never // whatever the error, the lock is unchanged
+	o.result = client.Never // Whatever the error, the lock is unchanged.
 	return lock, err
 }
 
@@ -70,7 +70,7 @@ func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition,
 		return got, err
 	}
 	if o.c.holder != nil {
-		_ = o.c.holder.Close() // the previous lease's session is left to expire
+		_ = o.c.holder.Close() // The previous lease's session is left to expire.
 	}
 	o.c.holder = newSessionCaller(o.c.to, time.Duration(want.TTLMS)*time.Millisecond)
 	err = o.asHolder(func() error {
@@ -88,7 +88,7 @@ func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition,
 		case code != codeOK:
 			return o.fail(code)
 		}
-		m.readBuffer() // skip the path in the reply
+		m.readBuffer() // Skip the path in the reply.
 		got = catalog.Acquisition{
 			Acquired: true, Token: m.readLong(), TTLMS: c.session.timeout.Milliseconds(),
 			SlackMS: kind.Duration(c.to.Options, optionTick).Milliseconds(),
@@ -100,8 +100,8 @@ func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition,
 }
 
 // renew extends the lease by reattaching its session. A ping would not be enough: a follower answers it, and may inform
-// the leader later or never. When a session attaches, the leader itself restarts its timeout, and the write in inspect
-// shows that this leader is still current.
+// the leader later or never. When a session attaches, the leader itself restarts its timeout, and the write in
+// readLockHolder shows that this leader is still current.
 func (o *operation) renew(holder string) (catalog.Renewal, error) {
 	var lock catalog.Inspection
 	o.c.holder.conns.Drop(o.c.holder.attachedAddr)
@@ -117,7 +117,7 @@ func (o *operation) renew(holder string) (catalog.Renewal, error) {
 	if err == nil && expired && held {
 		err = errors.New("the session expired, but its znode exists")
 	}
-	o.result = client.Maybe // whatever the error, the timeout may have been restarted
+	o.result = client.Maybe // Whatever the error, the session's timeout may have been restarted.
 	return catalog.Renewal{Held: held}, err
 }
 
@@ -147,7 +147,8 @@ func (o *operation) closeSession() error {
 	return err
 }
 
-// asHolder runs do in the session of the latest acquire. If that session has expired, it is not replaced by a new one.
+// inLeaseSession runs do in the session that acquired the latest lease. If that session has expired, it is not replaced
+// by a new session.
 func (o *operation) asHolder(do func() error) error {
 	own := o.c
 	holder := o.c.holder

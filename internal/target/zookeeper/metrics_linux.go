@@ -83,7 +83,7 @@ func (t *Target) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 // readLog parses what was appended to the GC log since the last call.
 func (w *processMetrics) readLog(path string) error {
 	f, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) { // the JVM has not created the log yet
+	if errors.Is(err, fs.ErrNotExist) { // The JVM has not created the log yet.
 		return nil
 	}
 	if err != nil {
@@ -98,7 +98,7 @@ func (w *processMetrics) readLog(path string) error {
 // addServerMetrics adds the metrics from a node's srvr and mntr replies to v.
 func addServerMetrics(v map[string]float64, s server, monitor map[string]float64) {
 	if s.mode != "" {
-		v[run.KVClients] = max(0, s.clients-1) // exclude the connection of this query
+		v[run.KVClients] = max(0, s.clients-1) // Exclude the connection of this query.
 		v[run.ZKRequests] = s.requests
 		v[run.ZKReceived] = s.received
 		v[run.ZKSent] = s.sent

@@ -34,19 +34,20 @@ type Target struct {
 	homes        map[string]installation // other installations that restarts switch to, keyed by the "home" setting
 	nodeSettings kind.NodeSettings
 
-	reconfigurable bool // set by AllowMemberChanges
+	reconfigurable bool // reconfigurable is true if AllowMemberChanges has enabled dynamic reconfiguration.
 
 	mu    sync.Mutex
-	nodes map[string]*nodeMetrics // the state of Metrics, keyed by node name
-	terms map[string]termHistory  // the state of Status, keyed by node name
+	nodes map[string]*nodeMetrics // the state that Metrics keeps between calls, keyed by node name
+	terms map[string]termHistory  // the terms that Status has observed, keyed by node name
 }
 
 // A termHistory records the terms (ZooKeeper's epochs) in which a node has been observed.
 type termHistory struct {
-	processNumber int       // the node's start count at the last observation
-	lastTerm      uint64    // the term at the last observation
-	staleTerm     uint64    // the last term seen as a non-leader, or by an earlier process
-	leaderSince   time.Time // when the node first reported being the leader; zero if it is not
+	processNumber int    // the node's start count at the last observation
+	lastTerm      uint64 // the term at the last observation
+	// staleTerm is the last term that the node reported while it was not the leader, or before its latest restart.
+	staleTerm   uint64
+	leaderSince time.Time // when the node first reported being the leader, or zero if it is not the leader
 }
 
 // garbageClass is the compiled class file of jvm/Garbage.java.
@@ -100,9 +101,10 @@ func (t *Target) Settings() (config, downstream map[string]string, err error) {
 
 // Files in a node's sandbox.
 const (
-	configFile    = "run/zoo.cfg"
-	classFile     = "run/java/Garbage.class"
-	logConfigFile = "run/java/logback.xml" // used by Apache's archive; Debian's package uses another logger
+	configFile = "run/zoo.cfg"
+	classFile  = "run/java/Garbage.class"
+	// logConfigFile is used only by Apache's archive, because Debian's package uses another logger.
+	logConfigFile = "run/java/logback.xml"
 	adminSocket   = "/run/admin.sock"
 )
 
@@ -151,27 +153,27 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 func (t *Target) jvmOptions(config map[string]string, processNumber int) []string {
 	heap := settingInt(config, "heap")
 	out := []string{
-		// With a small minimum, the heap shrinks after a GC storm, which is visible from outside the JVM.
+		// With a small minimum size, the heap shrinks after a GC storm, which is visible from outside the JVM.
 		fmt.Sprint("-Xms", heap/4), fmt.Sprint("-Xmx", heap),
 		"-Xlog:gc*,safepoint:file=/notes/" + gcLogName(processNumber) + ":uptime,tags:filecount=0",
 		"-XX:+ExitOnOutOfMemoryError", "-XX:ErrorFile=/notes/crash.log",
-		"-XX:-UsePerfData", // otherwise the JVM writes to a file at each collection
+		"-XX:-UsePerfData", // Otherwise the JVM writes to a file at each collection.
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.showDateTime=true",
 		"-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
 		// Runs are short, so fast compilation matters more than highly optimized code.
 		"-XX:TieredStopAtLevel=1",
-		"-Dsun.net.inetaddr.ttl=1", // by default, a peer's old address would be cached for 30 s
+		"-Dsun.net.inetaddr.ttl=1", // By default, a peer's old address would be cached for 30 s.
 		"-cp", "/run/java:" + cmp.Or(t.homes[config["home"]], t.program).classPath,
 	}
 	for _, class := range []string{"ZooKeeperServer", "ZKDatabase", "persistence.FileTxnSnapLog", "quorum.Leader"} {
-		// the same classes as in logConfig
+		// Log the same classes at INFO level as logConfig does.
 		out = append(out, "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server."+class+"=info")
 	}
 	switch settingValue(config, "gc") {
 	case "serial":
 		out = append(out, "-XX:+UseSerialGC", "-XX:-ShrinkHeapInSteps")
 	case "g1":
-		// makes an explicit GC concurrent, like G1's own collections
+		// Make an explicit GC concurrent, like G1's own collections.
 		out = append(out, "-XX:+UseG1GC", "-XX:+ExplicitGCInvokesConcurrent")
 	case "zgc":
 		out = append(out, "-XX:+UseZGC", "-XX:ZUncommitDelay=1")
@@ -184,7 +186,7 @@ const joinTimeout = 10 * time.Second
 
 // zooConfig returns the contents of zoo.cfg. If a field appears more than once, ZooKeeper uses the last line.
 func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []byte {
-	tick, _ := quantity.ParseDuration(settingValue(config, "tick_time")) // the canonical form always parses
+	tick, _ := quantity.ParseDuration(settingValue(config, "tick_time")) // The canonical form always parses.
 	var b strings.Builder
 	for _, l := range []struct {
 		name  string
@@ -196,7 +198,7 @@ func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []by
 		{"snapCount", settingValue(config, "snap_count")},
 		{"dataDir", "/data"},
 		{"clientPort", clientPort},
-		{"maxClientCnxns", 0}, // no limit, because all clients connect from one address
+		{"maxClientCnxns", 0}, // Set no limit, because all clients connect from one address.
 		{"maxSessionTimeout", sessionTimeout.Milliseconds()},
 		{"admin.enableServer", false},
 		{"4lw.commands.whitelist", "srvr,mntr,ruok,conf"},
