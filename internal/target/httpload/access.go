@@ -26,10 +26,11 @@ func dialFuncFor(load plan.HTTPLoad, to workload.Cluster) access.DialFunc {
 	return to.Access.DialAny(to.Connect)
 }
 
-// Admit returns an [access.RefusedError] if the server refuses the credentials or the TLS settings of a request. Admit
-// sends a request with possible side effects only after the server has refused a HEAD request for the same path.
+// Admit implements [client.Admitter]. It returns an [access.RefusedError] if the server refuses the credentials or the
+// TLS settings of a request. It sends a request with possible side effects only after the server has refused a HEAD
+// request for the same path.
 //
-// Only Admit treats a 401 as a refusal. During the load, a fault in the application's user store can cause a 401.
+// Only this method treats a 401 as a refusal. During the load, a fault in the application's user store can cause a 401.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	deadline, _ := ctx.Deadline()
 	op := history.Request{Key: key, Value: "v0"}

@@ -91,8 +91,8 @@ func newRequest(r plan.HTTPRequest, host string, op history.Request) (*http.Requ
 	return req, nil
 }
 
-// Check validates every field of a request except its name. The Setting of each returned Mistake names a field of the
-// request.
+// Check validates every field of a request except its name. In each returned [kind.Mistake], Setting names a field of
+// the request.
 func Check(r plan.HTTPRequest) (out []kind.Mistake) {
 	addMistake := func(field, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
