@@ -19,7 +19,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Protocol is the name of this client.
+// Protocol is the name under which the AMQP dialer is registered.
 const Protocol = "amqp"
 
 // NewDialer returns the dialer for brokers. Any node serves every queue.

@@ -15,8 +15,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// heartbeatInterval is short enough for the broker to drop the connection of a partitioned consumer before the drain
-// times out.
+// heartbeatInterval is the AMQP heartbeat interval. It is short enough for the broker to drop the connection of a
+// partitioned consumer before the final draining of the queues times out.
 const heartbeatInterval = 10 * time.Second
 
 // A connection is a logged-in connection to a broker. It belongs to one goroutine, but another goroutine may close its

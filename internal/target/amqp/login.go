@@ -32,8 +32,9 @@ func saslMechanisms(a *access.Access) []amqp091.Authentication {
 
 func virtualHost(to workload.Cluster) string { return cmp.Or(to.Options[OptionVirtualHost], "/") }
 
-// Admit implements [client.Admitter]. RabbitMQ refuses a login by closing the connection. During the load, a closed
-// connection may also mean a crash, so only this method reports it as a refusal.
+// Admit implements [client.Admitter]. It tests the client's credentials by connecting. RabbitMQ refuses a login by
+// closing the connection. During the load, a closed connection may also mean a crash, so only this method reports it as
+// a refusal.
 func (c *caller) Admit(ctx context.Context, addr, _ string) error {
 	deadline, _ := ctx.Deadline()
 	err := c.Open(ctx, addr, deadline)

@@ -21,10 +21,11 @@ var deliveryIDs atomic.Int64
 
 // A subscription is the channel on which a client receives the messages of one queue.
 type subscription struct {
-	channel         *amqp091.Channel
-	deliveries      <-chan amqp091.Delivery // nil if the channel has no consumer
-	unacked         map[string]uint64       // delivery tags of the unacknowledged messages, by delivery ID
-	pollingForEmpty bool                    // the drain found no message and has cancelled the consumer
+	channel    *amqp091.Channel
+	deliveries <-chan amqp091.Delivery // nil if the channel has no consumer
+	unacked    map[string]uint64       // delivery tags of the unacknowledged messages, by delivery ID
+	// pollingForEmpty is true once draining the queue has found no message and has cancelled the consumer.
+	pollingForEmpty bool
 }
 
 func successAttempt(data history.Data) client.Attempt {
@@ -108,7 +109,8 @@ func (c *connection) newSubscription(queue string) (*subscription, error) {
 // How long a consumer waits for messages.
 const (
 	nextMessageTimeout = 200 * time.Microsecond // time for the library to pass on a message that it has already buffered
-	// minimum wait during the drain, since an ack must reach the queue before more messages arrive
+	// minDrainWait is the minimum wait while a queue is being drained, since an ack must reach the queue before more
+	// messages arrive.
 	minDrainWait = 250 * time.Millisecond
 )
 
