@@ -97,10 +97,10 @@ func TestLogLinesAroundFailureAreKept(t *testing.T) {
 		change func(*run.Result)
 		title  string
 	}{
-		"a node's error": {func(r *run.Result) {
+		"lines around a node's error": {func(r *run.Result) {
 			r.FailedNodes = []run.FailedNode{{Node: "n2", FirstError: strings.TrimSpace(timestampedLine(bad*5e5, "the end"))}}
 		}, "Around the error of n2"},
-		"a violation": {func(r *run.Result) {
+		"lines around a consistency violation": {func(r *run.Result) {
 			r.Consistency.Violations = []run.Conflict{{At: bad * 5e5}}
 		}, "Around the violation"},
 	} {

@@ -56,10 +56,10 @@ func TestDamagedRunStillRendersAPage(t *testing.T) {
 	names := []string{run.ResultFile, run.ManifestFile, run.EventsFile, run.HistoryFile}
 	for _, name := range names {
 		for what, damage := range map[string]func(fstest.MapFS){
-			"gone":    func(files fstest.MapFS) { delete(files, name) },
-			"cut off": func(files fstest.MapFS) { files[name].Data = files[name].Data[:len(files[name].Data)*2/3] },
-			"empty":   func(files fstest.MapFS) { files[name].Data = nil },
-			"garbage": func(files fstest.MapFS) { files[name].Data = []byte("\x00<b>{]") },
+			"deleted":   func(files fstest.MapFS) { delete(files, name) },
+			"truncated": func(files fstest.MapFS) { files[name].Data = files[name].Data[:len(files[name].Data)*2/3] },
+			"empty":     func(files fstest.MapFS) { files[name].Data = nil },
+			"garbage":   func(files fstest.MapFS) { files[name].Data = []byte("\x00<b>{]") },
 		} {
 			t.Run(fmt.Sprint(name, " ", what), func(t *testing.T) {
 				files := loadRecordedRun(t, "fail")
