@@ -41,14 +41,14 @@ func logIn(a *access.Access, conn *client.Conn) error {
 	m.readInt()
 	m.readLong()
 	if answer := replyCode(m.readInt()); answer != codeOK {
-		return asRefusal(a, conn.RemoteAddr().String(), codeError(answer))
+		return asAccessRefusal(a, conn.RemoteAddr().String(), codeError(answer))
 	}
 	return m.err
 }
 
-// asRefusal converts an authentication or permission error to an [access.RefusedError]. It returns other errors
+// asAccessRefusal converts an authentication or permission error to an [access.RefusedError]. It returns other errors
 // unchanged.
-func asRefusal(a *access.Access, addr string, err error) error {
+func asAccessRefusal(a *access.Access, addr string, err error) error {
 	switch answer, _ := errors.AsType[codeError](err); replyCode(answer) {
 	case codeAuthFailed, codeAuthRequired:
 		return a.LoginRefused(addr, err.Error())
@@ -61,15 +61,15 @@ func asRefusal(a *access.Access, addr string, err error) error {
 // Admit implements [client.Admitter]. It tests the client's credentials by reading key, unless the nodes cannot require
 // any.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
-	if c.to.Access == nil && c.to.Options[optionCustom] == "" {
+	if c.to.Access == nil && c.to.Options[optionCustomConfig] == "" {
 		return nil
 	}
 	deadline, _ := ctx.Deadline()
-	o := operation{c: c, ctx: ctx, addr: addr, deadline: deadline, path: znodePath(key)}
+	o := operation{caller: c, ctx: ctx, addr: addr, deadline: deadline, path: znodePath(key)}
 	_, _, err := o.get(false)
-	return asRefusal(c.to.Access, addr, err)
+	return asAccessRefusal(c.to.Access, addr, err)
 }
 
 // optionCustomConfig is the client option that is set if the scenario has its own zoo_cfg or jvm settings, which may
 // make the nodes require a login.
-const optionCustom = "custom"
+const optionCustomConfig = "custom"

@@ -14,7 +14,7 @@ const keyStoreFile = "run/tls/keystore.pem"
 
 // accessConfigLines returns the zoo.cfg lines for a login and for TLS. The client port still accepts plaintext for the
 // four-letter commands: each command needs a new connection, and that many TLS handshakes would load the node.
-func accessLines(a *access.Access) (lines string) {
+func accessConfigLines(a *access.Access) (lines string) {
 	if a.HasLogin() {
 		lines = "enforce.auth.enabled=true\nenforce.auth.schemes=digest\n"
 	}

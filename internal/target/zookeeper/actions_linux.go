@@ -18,7 +18,7 @@ import (
 const (
 	typeReconfig    = 16
 	typeClose       = -11
-	configNode      = "/zookeeper/config"
+	configZnodePath = "/zookeeper/config"
 	reconfigTimeout = 3 * time.Second
 )
 
@@ -85,7 +85,7 @@ func reconfigure(ctx context.Context, via *cluster.Node, joining, leaving *strin
 	case answer == codeBadArguments, answer == codeNoAuth:
 		return &cluster.Rejection{Message: codeError(answer).Error()}
 	}
-	return asError(answer)
+	return codeToError(answer)
 }
 
 // AddMember implements [cluster.Reconfigurable]. The node first joins as a non-voting follower.
@@ -107,7 +107,7 @@ func (t *Target) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 // MemberNames implements [cluster.Reconfigurable].
 func (t *Target) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
 	config, answer, err := adminRequest(ctx, n, typeGetData, func(f *frame) {
-		f.writeString(configNode)
+		f.writeString(configZnodePath)
 		f.writeBool(false) // Do not set a watch.
 	})
 	for _, p := range n.Replicas() {
@@ -115,13 +115,13 @@ func (t *Target) MemberNames(ctx context.Context, n *cluster.Node) (names []stri
 			names = append(names, p.Name())
 		}
 	}
-	return names, errors.Join(err, asError(answer))
+	return names, errors.Join(err, codeToError(answer))
 }
 
 // Prepare implements [cluster.Upgradable]. The "home" setting selects another installation, and so another version.
 func (t *Target) Prepare(settings map[string]string) (err error) {
 	if home, ok := settings["home"]; ok {
-		t.homes[home], err = findInstallation(home)
+		t.otherInstallations[home], err = findInstallation(home)
 	}
 	return err
 }

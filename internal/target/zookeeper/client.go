@@ -31,24 +31,24 @@ func NewDialer() *client.Dialer {
 
 // newSessionCaller returns a caller that requests sessions with the given timeout.
 func newSessionCaller(to workload.Cluster, timeout time.Duration) *caller {
-	c := &caller{to: to, localReads: to.Options[optionReads] == readsLocal, timeout: timeout}
-	c.conns = client.Conns{Connect: to.Access.Dial(to.Connect), Greet: c.greet}
+	c := &caller{to: to, localReads: to.Options[optionReads] == readsLocal, requestedSessionTimeout: timeout}
+	c.conns = client.Conns{Connect: to.Access.Dial(to.Connect), Greet: c.handshake}
 	return c
 }
 
 // A caller is a client with one session, which is attached to one node at a time. It implements ZooKeeper's protocol
 // directly, because a library that reconnects and resends by itself would hide the outcome of an unanswered request.
 type caller struct {
-	to           workload.Cluster
-	conns        client.Conns
-	localReads   bool   // reads skip the sync, and may be stale
-	attachedAddr string // the address of the node that the session is attached to
-	session      session
-	xid          int32
-	sendBuf      []byte
-	timeout      time.Duration // the session timeout to request
+	to                      workload.Cluster
+	conns                   client.Conns
+	localReads              bool   // reads skip the sync, and may be stale
+	attachedAddr            string // the address of the node that the session is attached to
+	session                 session
+	xid                     int32
+	sendBuf                 []byte
+	requestedSessionTimeout time.Duration // the session timeout to request
 	// leaseHolder is the caller whose session holds the most recently acquired lease. It is nil before the first lease.
-	holder *caller
+	leaseHolder *caller
 }
 
 // A session holds the state that a client needs to resume its ZooKeeper session on another node.
@@ -67,21 +67,21 @@ const sessionTimeout = 10 * time.Minute
 
 // Close implements [client.Caller].
 func (c *caller) Close() error {
-	if c.holder != nil {
-		return errors.Join(c.holder.Close(), c.conns.Close())
+	if c.leaseHolder != nil {
+		return errors.Join(c.leaseHolder.Close(), c.conns.Close())
 	}
 	return c.conns.Close()
 }
 
 // errSessionExpired means that the session has expired. The next connection creates a new session.
-var errExpired = errors.New("the session expired")
+var errSessionExpired = errors.New("the session expired")
 
 // handshake sets up a new connection: it resumes the session or creates a new session, and then logs in.
-func (c *caller) greet(conn *client.Conn) error {
+func (c *caller) handshake(conn *client.Conn) error {
 	f := newFrame(nil)
 	f.writeInt(0) // the protocol version
 	f.writeLong(c.session.lastZxid)
-	f.writeInt(int32(c.timeout / time.Millisecond))
+	f.writeInt(int32(c.requestedSessionTimeout / time.Millisecond))
 	f.writeLong(c.session.id)
 	f.writeString(c.session.password)
 	f.writeBool(false) // Do not accept a read-only server.
@@ -101,7 +101,7 @@ func (c *caller) greet(conn *client.Conn) error {
 		return fmt.Errorf("attach the session: %w", m.err)
 	case timeoutMS <= 0 || password == nil:
 		c.session = session{lastZxid: c.session.lastZxid}
-		return errExpired
+		return errSessionExpired
 	}
 	c.session.id = id
 	c.session.password = *password
@@ -112,7 +112,7 @@ func (c *caller) greet(conn *client.Conn) error {
 // Leaders implements [client.Asker]. It returns addr if that node is the leader. A follower does not report which node
 // is the leader.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
-	text, err := sendFourLetter(ctx, c.to.Connect, addr, "srvr", time.Until(deadline))
+	text, err := sendFourLetterCommand(ctx, c.to.Connect, addr, "srvr", time.Until(deadline))
 	if err != nil {
 		return nil, err
 	}
@@ -128,16 +128,16 @@ func (c *caller) IsOpen(addr string) bool { return c.conns.IsOpen(addr) }
 
 // Open implements [client.Opener].
 func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) error {
-	c.moveTo(addr)
+	c.attachSessionTo(addr)
 	err := c.conns.Open(ctx, addr, deadline)
-	if errors.Is(err, errExpired) { // The node is up, so a second attempt gets a new session.
+	if errors.Is(err, errSessionExpired) { // The node is up, so a second attempt gets a new session.
 		return c.conns.Open(ctx, addr, deadline)
 	}
 	return err
 }
 
-// moveTo makes addr the session's node, and closes the connection to the previous node.
-func (c *caller) moveTo(addr string) {
+// attachSessionTo makes addr the session's node, and closes the connection to the previous node.
+func (c *caller) attachSessionTo(addr string) {
 	if c.attachedAddr != addr {
 		c.conns.Drop(c.attachedAddr)
 		c.attachedAddr = addr
@@ -146,8 +146,8 @@ func (c *caller) moveTo(addr string) {
 
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	c.moveTo(addr)
-	o := operation{c: c, ctx: ctx, addr: addr, deadline: deadline, path: znodePath(req.Key)}
+	c.attachSessionTo(addr)
+	o := operation{caller: c, ctx: ctx, addr: addr, deadline: deadline, path: znodePath(req.Key)}
 	rep, err := o.do(req)
 	if err == nil {
 		rep.Outcome = history.OK
@@ -162,7 +162,7 @@ func znodePath(key string) string { return parentPath + "/=" + url.PathEscape(ke
 // An operation is a client operation in progress, which may take several requests. After an error, result holds its
 // outcome, and broken reports whether the node failed to respond.
 type operation struct {
-	c        *caller
+	caller   *caller
 	ctx      context.Context
 	addr     string
 	deadline time.Time
@@ -175,7 +175,7 @@ type operation struct {
 // operation certainly had no effect.
 func (o *operation) do(req history.Request) (rep history.Reply, err error) {
 	if !req.Kind.KeyValue() {
-		return o.lease(req)
+		return o.doLeaseOperation(req)
 	}
 	switch req.Kind {
 	case history.Put:
@@ -192,12 +192,12 @@ func (o *operation) do(req history.Request) (rep history.Reply, err error) {
 		}
 		return rep, nil
 	case history.CAS:
-		return o.cas(req)
+		return o.compareAndSwap(req)
 	case history.Append:
 		return rep, o.append(req.Value)
 	case history.Get:
 	}
-	rep.Found, _, err = o.get(!o.c.localReads)
+	rep.Found, _, err = o.get(!o.caller.localReads)
 	return rep, err
 }
 
@@ -215,8 +215,8 @@ func (o *operation) put(value *string) error {
 	}
 }
 
-// cas reads the key. If the value matches, it writes on condition that the version is unchanged.
-func (o *operation) cas(req history.Request) (rep history.Reply, err error) {
+// compareAndSwap reads the key. If the value matches, it writes on condition that the version is unchanged.
+func (o *operation) compareAndSwap(req history.Request) (rep history.Reply, err error) {
 	for synced := false; ; {
 		found, version, err := o.get(synced)
 		if err != nil {
@@ -224,7 +224,7 @@ func (o *operation) cas(req history.Request) (rep history.Reply, err error) {
 		}
 		if found == nil || *found != req.Expect {
 			// A failed comparison acts as a read, so it must be as fresh as a read.
-			if synced || o.c.localReads {
+			if synced || o.caller.localReads {
 				rep.Found = found
 				return rep, nil
 			}
@@ -284,7 +284,7 @@ const (
 // get reads the value and its version. If sync is true, the node first catches up with its leader. A node handles a
 // client's requests in order, so the sync and the read are sent together.
 func (o *operation) get(sync bool) (value *string, version int32, err error) {
-	c := o.c
+	c := o.caller
 	c.sendBuf = c.sendBuf[:0]
 	if sync {
 		f := c.beginRequest(typeSync)
@@ -299,7 +299,7 @@ func (o *operation) get(sync bool) (value *string, version int32, err error) {
 	code, err := o.roundTrip(client.Never, func(in *bufio.Reader) (code replyCode, err error) {
 		if sync {
 			if _, code, err = c.readReply(in, c.xid-1); err != nil || code != codeOK {
-				return code, errors.Join(err, asError(code))
+				return code, errors.Join(err, codeToError(code))
 			}
 		}
 		m, code, err = c.readReply(in, c.xid)
@@ -309,7 +309,7 @@ func (o *operation) get(sync bool) (value *string, version int32, err error) {
 		return nil, noVersion, err
 	}
 	if code != codeOK {
-		return nil, 0, o.fail(code)
+		return nil, 0, o.recordFailure(code)
 	}
 	value = m.readBuffer()
 	m.readBytes(4 * 8) // Skip the zxids and the times of creation and last modification.
@@ -322,8 +322,8 @@ func (o *operation) get(sync bool) (value *string, version int32, err error) {
 	return value, version, nil
 }
 
-// asError converts a reply code to an error, or to nil for codeOK.
-func asError(c replyCode) error {
+// codeToError converts a reply code to an error, or to nil for codeOK.
+func codeToError(c replyCode) error {
 	if c == codeOK {
 		return nil
 	}
@@ -333,7 +333,7 @@ func asError(c replyCode) error {
 // set writes the znode if it has the given version. Without an error, the code is codeOK, or else codeNoNode or
 // codeBadVersion, which mean that nothing was written.
 func (o *operation) set(value *string, version int32) (replyCode, error) {
-	c := o.c
+	c := o.caller
 	c.sendBuf = c.sendBuf[:0]
 	f := c.beginRequest(typeSetData)
 	f.writeString(o.path)
@@ -360,8 +360,8 @@ func (o *operation) create(value *string) (replyCode, error) {
 }
 
 func (o *operation) createAt(path string, value *string) (replyCode, error) {
-	o.c.sendBuf = o.c.sendBuf[:0]
-	o.c.appendCreate(typeCreate, path, value, 0)
+	o.caller.sendBuf = o.caller.sendBuf[:0]
+	o.caller.appendCreate(typeCreate, path, value, 0)
 	return o.sendWrite(codeNoNode, codeNodeExists)
 }
 
@@ -382,7 +382,7 @@ func (c *caller) appendCreate(kind int32, path string, value *string, flags int3
 // one is also returned as an error.
 func (o *operation) sendWrite(expected ...replyCode) (replyCode, error) {
 	code, err := o.roundTrip(client.Maybe, func(in *bufio.Reader) (replyCode, error) {
-		_, code, err := o.c.readReply(in, o.c.xid)
+		_, code, err := o.caller.readReply(in, o.caller.xid)
 		return code, err
 	})
 	if err != nil || code == codeOK {
@@ -393,7 +393,7 @@ func (o *operation) sendWrite(expected ...replyCode) (replyCode, error) {
 			return code, nil
 		}
 	}
-	return code, o.fail(code)
+	return code, o.recordFailure(code)
 }
 
 // roundTrip sends the caller's buffered requests and reads the reply. ifUnanswered becomes the operation's result if
@@ -401,13 +401,13 @@ func (o *operation) sendWrite(expected ...replyCode) (replyCode, error) {
 func (o *operation) roundTrip(
 	ifUnanswered client.Result, read func(in *bufio.Reader) (replyCode, error),
 ) (code replyCode, err error) {
-	wasSent, err := o.c.conns.Ask(o.ctx, o.addr, o.deadline, o.c.sendBuf, func(in *bufio.Reader) (err error) {
+	wasSent, err := o.caller.conns.Ask(o.ctx, o.addr, o.deadline, o.caller.sendBuf, func(in *bufio.Reader) (err error) {
 		code, err = read(in)
 		return err
 	})
 	if err != nil {
 		o.result = client.Never
-		o.broken = !errors.Is(err, errExpired)
+		o.broken = !errors.Is(err, errSessionExpired)
 		if wasSent {
 			o.result = ifUnanswered
 		}
@@ -415,13 +415,13 @@ func (o *operation) roundTrip(
 	return code, err
 }
 
-// fail sets the operation's result from an error code, and returns the code as an error. It discards an expired
+// recordFailure sets the operation's result from an error code, and returns the code as an error. It discards an expired
 // session.
-func (o *operation) fail(code replyCode) error {
-	o.result = resultOf(code)
+func (o *operation) recordFailure(code replyCode) error {
+	o.result = resultForCode(code)
 	if code == codeSessionExpired {
-		o.c.session = session{lastZxid: o.c.session.lastZxid}
-		o.c.conns.Drop(o.addr)
+		o.caller.session = session{lastZxid: o.caller.session.lastZxid}
+		o.caller.conns.Drop(o.addr)
 	}
 	return codeError(code)
 }

@@ -12,7 +12,7 @@ import (
 
 const testKey = "k7"
 
-func clusterOf(prefer, reads string, nodes ...*fakeNode) workload.Cluster {
+func newTestCluster(prefer, reads string, nodes ...*fakeNode) workload.Cluster {
 	to := workload.Cluster{Prefer: prefer, Options: map[string]string{optionReads: reads}}
 	for i, n := range nodes {
 		to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: "n" + string(rune('1'+i)), Addr: n.addr()})
@@ -39,10 +39,10 @@ func stringPtr(s string) *string { return &s }
 
 func equalPtr(a, b *string) bool { return (a == nil) == (b == nil) && (a == nil || *a == *b) }
 
-func TestKeyValueOperations(t *testing.T) {
+func TestKeyValueOperationsReturnExpectedResults(t *testing.T) {
 	for _, reads := range []string{readsSync, readsLocal} {
 		n := newEnsemble().startNode(t, "standalone")
-		c := newCaller(t, clusterOf("any", reads, n))
+		c := newCaller(t, newTestCluster("any", reads, n))
 		for i, step := range []struct {
 			req     history.Request
 			found   *string
@@ -76,7 +76,7 @@ func TestKeyValueOperations(t *testing.T) {
 }
 
 // If a request gets no reply, the outcome is unknown only if that request could have changed the key.
-func TestUnansweredRequestIsUnknownOnlyIfItWrites(t *testing.T) {
+func TestUnansweredRequestHasUnknownOutcomeOnlyIfItWrites(t *testing.T) {
 	path := znodePath(testKey)
 	for _, tt := range []struct {
 		kind   history.Kind
@@ -106,7 +106,7 @@ func TestUnansweredRequestIsUnknownOnlyIfItWrites(t *testing.T) {
 		}
 		e.intercept = func(request string) (replyCode, bool, bool) { return 0, request == tt.silent, false }
 		n := e.startNode(t, "standalone")
-		a := call(t, newCaller(t, clusterOf("any", readsSync, n)), n.addr(),
+		a := call(t, newCaller(t, newTestCluster("any", readsSync, n)), n.addr(),
 			history.Request{Kind: tt.kind, Key: testKey, Expect: "old", Value: "new"})
 		var asked []string
 		for _, r := range e.requests() {
@@ -119,7 +119,7 @@ func TestUnansweredRequestIsUnknownOnlyIfItWrites(t *testing.T) {
 	}
 }
 
-func TestErrorCodeDeterminesWriteResult(t *testing.T) {
+func TestErrorCodeDeterminesWhetherWriteMayHaveApplied(t *testing.T) {
 	for _, tt := range []struct {
 		code replyCode
 		want client.Result
@@ -141,7 +141,7 @@ func TestErrorCodeDeterminesWriteResult(t *testing.T) {
 		e := newEnsemble()
 		e.intercept = func(string) (replyCode, bool, bool) { return tt.code, false, true }
 		n := e.startNode(t, "standalone")
-		a := call(t, newCaller(t, clusterOf("any", readsSync, n)), n.addr(),
+		a := call(t, newCaller(t, newTestCluster("any", readsSync, n)), n.addr(),
 			history.Request{Kind: history.Put, Key: testKey, Value: "v"})
 		if a.Result != tt.want || a.Err == nil || a.Broken {
 			t.Errorf("error %d: %+v, want %v", tt.code, a, tt.want)
@@ -149,7 +149,7 @@ func TestErrorCodeDeterminesWriteResult(t *testing.T) {
 	}
 }
 
-func TestAppendAndCASRetryAfterConcurrentWrite(t *testing.T) {
+func TestAppendAndCompareAndSwapRetryAfterConcurrentWrite(t *testing.T) {
 	for _, kind := range []history.Kind{history.Append, history.CAS} {
 		e := newEnsemble()
 		e.znodes[parentPath], e.znodes[znodePath(testKey)] = znode{}, znode{data: stringPtr("old")}
@@ -164,7 +164,7 @@ func TestAppendAndCASRetryAfterConcurrentWrite(t *testing.T) {
 			return 0, false, false
 		}
 		n := e.startNode(t, "standalone")
-		a := call(t, newCaller(t, clusterOf("any", readsLocal, n)), n.addr(),
+		a := call(t, newCaller(t, newTestCluster("any", readsLocal, n)), n.addr(),
 			history.Request{Kind: kind, Key: testKey, Expect: "old", Value: "+new"})
 		if now := e.znodes[znodePath(testKey)]; a.Result != client.Answered || now.version != 6 || sets != 2 {
 			t.Errorf("%s: %+v after %d tries, version %d", kind, a, sets, now.version)
@@ -177,7 +177,7 @@ func TestAppendAndCASRetryAfterConcurrentWrite(t *testing.T) {
 func TestSessionResumesOnAnotherNodeUnlessExpired(t *testing.T) {
 	e := newEnsemble()
 	n1, n2 := e.startNode(t, "follower"), e.startNode(t, "follower")
-	c, err := NewDialer().Dial(t.Context(), clusterOf("any", readsSync, n1, n2))
+	c, err := NewDialer().Dial(t.Context(), newTestCluster("any", readsSync, n1, n2))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +206,7 @@ func TestSessionResumesOnAnotherNodeUnlessExpired(t *testing.T) {
 func TestClientsFindTheLeader(t *testing.T) {
 	e := newEnsemble()
 	nodes := []*fakeNode{e.startNode(t, "follower"), e.startNode(t, "follower"), e.startNode(t, "leader")}
-	c, err := NewDialer().Dial(t.Context(), clusterOf("leader", readsSync, nodes...))
+	c, err := NewDialer().Dial(t.Context(), newTestCluster("leader", readsSync, nodes...))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,9 +25,9 @@ func TestExternalEnsembleStaysConsistentWhenLeaderIsKilled(t *testing.T) {
 	target := opened.(*Target)
 	c := targettest.Up(t, target, cluster.Config{})
 	targettest.Conform(t, c)
-	lives := 0
+	starts := 0
 	for _, n := range c.Nodes() {
-		lives += n.Lives()
+		starts += n.Lives()
 		v, err := target.Metrics(t.Context(), n)
 		if err != nil || v[run.ZKTransactions] == 0 || v[run.ZKEpoch] != 2 ||
 			v["other_pause_count"]+v["gc_pause_count"] == 0 {
@@ -44,7 +44,7 @@ func TestExternalEnsembleStaysConsistentWhenLeaderIsKilled(t *testing.T) {
 		defer holders[i].Close()
 	}
 	targettest.Leases(t, holders[0], holders[1])
-	if lives != 4 {
-		t.Errorf("%d lives of 3 nodes, one of which was killed", lives)
+	if starts != 4 {
+		t.Errorf("%d lives of 3 nodes, one of which was killed", starts)
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 // A fakeNode is a ZooKeeper server that stores its znodes in a map. Several nodes may share an ensemble.
 type fakeNode struct {
-	ln net.Listener
-	e  *ensemble
-	wg sync.WaitGroup
+	ln       net.Listener
+	ensemble *ensemble
+	wg       sync.WaitGroup
 
 	mu    sync.Mutex
 	mode  string
@@ -54,7 +54,7 @@ func (e *ensemble) startNode(t *testing.T, mode string) *fakeNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &fakeNode{ln: ln, e: e, mode: mode}
+	n := &fakeNode{ln: ln, ensemble: e, mode: mode}
 	n.wg.Go(func() {
 		for {
 			conn, err := ln.Accept()
@@ -103,22 +103,22 @@ func (n *fakeNode) serve(conn net.Conn) {
 	id := m.readLong()
 	f := newFrame(nil)
 	f.writeInt(0)
-	n.e.mu.Lock()
+	n.ensemble.mu.Lock()
 	switch {
-	case seen > n.e.zxid: // The client has seen a later transaction than this node.
-		n.e.mu.Unlock()
+	case seen > n.ensemble.zxid: // The client has seen a later transaction than this node.
+		n.ensemble.mu.Unlock()
 		return
 	case id == 0:
-		id = int64(len(n.e.sessions) + 1)
-		n.e.sessions[id] = true
+		id = int64(len(n.ensemble.sessions) + 1)
+		n.ensemble.sessions[id] = true
 		fallthrough
-	case n.e.sessions[id]:
+	case n.ensemble.sessions[id]:
 		f.writeInt(30000)
 	default:
 		f.writeInt(0)
 		id = 0
 	}
-	n.e.mu.Unlock()
+	n.ensemble.mu.Unlock()
 	f.writeLong(id)
 	f.writeString("sixteen byte pass")
 	f.writeBool(false)
@@ -130,7 +130,7 @@ func (n *fakeNode) serve(conn net.Conn) {
 		if err != nil {
 			return
 		}
-		answer := n.e.answer(&m)
+		answer := n.ensemble.replyTo(&m)
 		if answer == nil {
 			return
 		}
@@ -140,7 +140,7 @@ func (n *fakeNode) serve(conn net.Conn) {
 	}
 }
 
-func (e *ensemble) answer(m *message) []byte {
+func (e *ensemble) replyTo(m *message) []byte {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	xid, kind, path := m.readInt(), m.readInt(), *m.readBuffer()
@@ -194,9 +194,9 @@ func (e *ensemble) answer(m *message) []byte {
 	return f.finish()
 }
 
-func TestSendFourLetterCommand(t *testing.T) {
+func TestSrvrCommandReturnsStatusAndFailsOnDeadNode(t *testing.T) {
 	n := newEnsemble().startNode(t, "leader")
-	text, err := sendFourLetter(t.Context(), nil, n.addr(), "srvr", time.Second)
+	text, err := sendFourLetterCommand(t.Context(), nil, n.addr(), "srvr", time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +204,7 @@ func TestSendFourLetterCommand(t *testing.T) {
 		t.Errorf("%+v, %v", s, err)
 	}
 	n.kill()
-	if _, err := sendFourLetter(t.Context(), nil, n.addr(), "srvr", time.Second); err == nil {
+	if _, err := sendFourLetterCommand(t.Context(), nil, n.addr(), "srvr", time.Second); err == nil {
 		t.Error("a dead node answered")
 	}
 }

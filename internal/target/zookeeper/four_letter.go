@@ -14,12 +14,12 @@ import (
 // ZooKeeper's "four-letter words" are commands such as srvr and mntr. A node answers one on its client port in plain
 // text, and then closes the connection.
 
-// maxFourLetterReply limits the size of the reply to a four-letter command. Real replies are far smaller.
-const maxFourLetterReply = 1 << 20
+// maxFourLetterReplyBytes limits the size of the reply to a four-letter command. Real replies are far smaller.
+const maxFourLetterReplyBytes = 1 << 20
 
-// sendFourLetter sends a four-letter command to a node and returns the reply. If connect is nil, it uses the default
+// sendFourLetterCommand sends a four-letter command to a node and returns the reply. If connect is nil, it uses the default
 // dialer.
-func sendFourLetter(
+func sendFourLetterCommand(
 	ctx context.Context, connect func(ctx context.Context, network, addr string) (net.Conn, error), addr, word string, timeout time.Duration,
 ) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -36,7 +36,7 @@ func sendFourLetter(
 	if _, err := io.WriteString(conn, word); err != nil {
 		return "", fmt.Errorf("query %s with %s: %w", addr, word, err)
 	}
-	b, err := io.ReadAll(io.LimitReader(conn, maxFourLetterReply))
+	b, err := io.ReadAll(io.LimitReader(conn, maxFourLetterReplyBytes))
 	if err != nil && len(b) == 0 {
 		return "", fmt.Errorf("query %s with %s: %w", addr, word, err)
 	}
@@ -45,13 +45,13 @@ func sendFourLetter(
 
 // A serverStats holds the mode and statistics that a node reports in its reply to the srvr command.
 type server struct {
-	mode              string // "leader", "follower", "observer" or "standalone"
-	zxid              uint64 // the last applied transaction; its upper 32 bits are the epoch
-	latencyAvg        float64
-	latencyMax        float64 // the maximum request latency since the start, in ms
-	received, sent    float64 // the numbers of packets exchanged with clients
-	clients, requests float64 // open connections, including this query's, and outstanding requests
-	znodes            float64
+	mode                             string // "leader", "follower", "observer" or "standalone"
+	zxid                             uint64 // the last applied transaction; its upper 32 bits are the epoch
+	avgLatencyMS                     float64
+	maxLatencyMS                     float64 // the maximum request latency since the start, in ms
+	packetsReceived, packetsSent     float64 // the numbers of packets exchanged with clients
+	connections, outstandingRequests float64 // open connections, including this query's, and outstanding requests
+	znodeCount                       float64
 }
 
 func (s server) isLeader() bool { return s.mode == "leader" || s.mode == "standalone" }
@@ -82,21 +82,21 @@ func parseSrvr(text string) (s server, err error) {
 			_, value, _ = strings.Cut(value, "/")
 			var maxText string
 			value, maxText, _ = strings.Cut(value, "/")
-			number(&s.latencyAvg)
+			number(&s.avgLatencyMS)
 			if err == nil {
 				value = maxText
-				number(&s.latencyMax)
+				number(&s.maxLatencyMS)
 			}
 		case "Received":
-			number(&s.received)
+			number(&s.packetsReceived)
 		case "Sent":
-			number(&s.sent)
+			number(&s.packetsSent)
 		case "Connections":
-			number(&s.clients)
+			number(&s.connections)
 		case "Outstanding":
-			number(&s.requests)
+			number(&s.outstandingRequests)
 		case "Node count":
-			number(&s.znodes)
+			number(&s.znodeCount)
 		}
 		if err != nil {
 			return server{}, fmt.Errorf("parse srvr output: %w", err)

@@ -17,8 +17,8 @@ Mode: follower
 Node count: 5
 `
 
-func TestParseSrvr(t *testing.T) {
-	want := server{mode: "follower", zxid: 2<<32 + 16, latencyAvg: 1.25, latencyMax: 31, received: 905, sent: 1205, clients: 3, requests: 2, znodes: 5}
+func TestParseSrvrReplyReadsStatsAndRejectsMalformedInput(t *testing.T) {
+	want := server{mode: "follower", zxid: 2<<32 + 16, avgLatencyMS: 1.25, maxLatencyMS: 31, packetsReceived: 905, packetsSent: 1205, connections: 3, outstandingRequests: 2, znodeCount: 5}
 	if got, err := parseSrvr(srvrReply); err != nil || got != want {
 		t.Errorf("%+v, %v", got, err)
 	}
@@ -42,7 +42,7 @@ func FuzzServer(f *testing.F) {
 	})
 }
 
-func TestParseMntr(t *testing.T) {
+func TestParseMntrReplyKeepsOnlyNumericValues(t *testing.T) {
 	v := parseMntr("zk_version\t3.8.0\nzk_server_state\tleader\nzk_avg_latency\t0.5\nzk_cnt_readlatency\t12\n")
 	if len(v) != 2 || v["zk_avg_latency"] != 0.5 || v["zk_cnt_readlatency"] != 12 {
 		t.Errorf("%v", v)

@@ -14,12 +14,12 @@ import (
 type gcLog struct {
 	partialLine []byte // the last line, while it is incomplete
 
-	gcPauses, otherPauses pauseStats             // stop-the-world pauses for GC, and for any other reason
-	pausesByKind          map[string]*pauseTotal // the totals of GC pauses, keyed by the result of pauseKind
-	allocationStalls      pauseTotal             // waits of individual threads for free memory
-	collections           int64
-	heapBefore, heapAfter int64 // heap bytes in use before and after the latest collection
-	allocated             int64 // the total bytes allocated between collections
+	gcPauses, otherPauses           pauseStats             // stop-the-world pauses for GC, and for any other reason
+	pausesByKind                    map[string]*pauseTotal // the totals of GC pauses, keyed by the result of pauseKind
+	allocationStalls                pauseTotal             // waits of individual threads for free memory
+	collections                     int64
+	heapBytesBefore, heapBytesAfter int64 // heap bytes in use before and after the latest collection
+	allocatedBytes                  int64 // the total bytes allocated between collections
 }
 
 // A pauseTotal holds the number of pauses and their total duration in nanoseconds.
@@ -33,7 +33,7 @@ func (s *pauseTotal) add(ns int64) {
 // A pauseStats is a pauseTotal with a histogram of the pauses' lengths.
 type pauseStats struct {
 	pauseTotal
-	lengths stats.Hist
+	durations stats.Hist
 }
 
 // maxLogLineBytes limits how much of an incomplete line is buffered. Real lines are far shorter.
@@ -62,10 +62,10 @@ func (l *gcLog) Write(b []byte) (int, error) {
 
 // Patterns of log lines, without their leading decorations in brackets.
 var (
-	safepointLine = regexp.MustCompile(`^Safepoint "(\w+)", .*Total: +(\d+) ns`)
-	pauseLine     = regexp.MustCompile(`^GC\(\d+\) Pause (.*?)(?: \d+[KMG]->\d+[KMG]\(\d+[KMG]\))? (\d+\.\d+)ms$`)
-	heapLine      = regexp.MustCompile(`^GC\(\d+\) (Pause Young|Pause Full|Garbage Collection|Major Collection|Minor Collection) .*?(\d+)([KMG])(?:\(\d+%\))?->(\d+)([KMG])\(`)
-	stallLine     = regexp.MustCompile(`^(?:GC\(\d+\) )?Allocation Stall \(.*\) (\d+\.\d+)ms$`)
+	safepointLinePattern = regexp.MustCompile(`^Safepoint "(\w+)", .*Total: +(\d+) ns`)
+	pauseLinePattern     = regexp.MustCompile(`^GC\(\d+\) Pause (.*?)(?: \d+[KMG]->\d+[KMG]\(\d+[KMG]\))? (\d+\.\d+)ms$`)
+	heapLinePattern      = regexp.MustCompile(`^GC\(\d+\) (Pause Young|Pause Full|Garbage Collection|Major Collection|Minor Collection) .*?(\d+)([KMG])(?:\(\d+%\))?->(\d+)([KMG])\(`)
+	stallLinePattern     = regexp.MustCompile(`^(?:GC\(\d+\) )?Allocation Stall \(.*\) (\d+\.\d+)ms$`)
 	// gcOperationPattern matches the names of the JVM's safepoint operations that belong to the garbage collector.
 	gcOperationPattern = regexp.MustCompile(`^(G1|[XZ][A-Z]|Shenandoah)|Collect|GC`)
 )
@@ -76,7 +76,7 @@ func (l *gcLog) parseLine(line string) {
 	if !ok {
 		return
 	}
-	if m := safepointLine.FindStringSubmatch(text); m != nil {
+	if m := safepointLinePattern.FindStringSubmatch(text); m != nil {
 		ns, err := strconv.ParseInt(m[2], 10, 64)
 		if err != nil {
 			return
@@ -86,18 +86,18 @@ func (l *gcLog) parseLine(line string) {
 			to = &l.gcPauses
 		}
 		to.add(ns)
-		to.lengths.Record(ns)
+		to.durations.Record(ns)
 		return
 	}
 	if strings.Contains(head, "start") || (!strings.Contains(text, "Pause ") && !strings.Contains(text, "Collection") &&
 		!strings.Contains(text, "Stall")) {
 		return
 	}
-	if m := stallLine.FindStringSubmatch(text); m != nil {
+	if m := stallLinePattern.FindStringSubmatch(text); m != nil {
 		l.allocationStalls.add(millisToNanos(m[1]))
 		return
 	}
-	if m := pauseLine.FindStringSubmatch(text); m != nil {
+	if m := pauseLinePattern.FindStringSubmatch(text); m != nil {
 		kind := pauseKind(m[1])
 		if l.pausesByKind == nil {
 			l.pausesByKind = map[string]*pauseTotal{}
@@ -107,12 +107,12 @@ func (l *gcLog) parseLine(line string) {
 		}
 		l.pausesByKind[kind].add(millisToNanos(m[2]))
 	}
-	if m := heapLine.FindStringSubmatch(text); m != nil {
+	if m := heapLinePattern.FindStringSubmatch(text); m != nil {
 		before := parseHeapSize(m[2], m[3])
 		after := parseHeapSize(m[4], m[5])
-		l.allocated += max(0, before-l.heapAfter)
-		l.heapBefore = before
-		l.heapAfter = after
+		l.allocatedBytes += max(0, before-l.heapBytesAfter)
+		l.heapBytesBefore = before
+		l.heapBytesAfter = after
 		l.collections++
 	}
 }

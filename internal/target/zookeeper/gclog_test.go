@@ -12,8 +12,8 @@ import (
 func (l *gcLog) summary() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d collections, heap %dM->%dM, %dM allocated; collector %v, longest %d; others %v; stalls %v",
-		l.collections, l.heapBefore>>20, l.heapAfter>>20, l.allocated>>20, l.gcPauses.pauseTotal,
-		l.gcPauses.lengths.Max(), l.otherPauses.pauseTotal, l.allocationStalls)
+		l.collections, l.heapBytesBefore>>20, l.heapBytesAfter>>20, l.allocatedBytes>>20, l.gcPauses.pauseTotal,
+		l.gcPauses.durations.Max(), l.otherPauses.pauseTotal, l.allocationStalls)
 	for _, kind := range []string{pauseYoung, pauseFull, pauseMark} {
 		if s := l.pausesByKind[kind]; s != nil {
 			fmt.Fprintf(&b, "; %s %v", kind, *s)
@@ -86,8 +86,8 @@ func FuzzLogInParts(f *testing.F) {
 			t.Errorf("whole: %s\nin parts: %s", whole.summary(), parts.summary())
 		}
 		if parts.gcPauses.ns < between.gcPauses.ns || parts.otherPauses.ns < between.otherPauses.ns ||
-			parts.allocated < between.allocated || parts.allocationStalls.ns < between.allocationStalls.ns ||
-			between.allocated < 0 {
+			parts.allocatedBytes < between.allocatedBytes || parts.allocationStalls.ns < between.allocationStalls.ns ||
+			between.allocatedBytes < 0 {
 			t.Errorf("a total runs backwards: %s, then %s", between.summary(), parts.summary())
 		}
 	})

@@ -35,6 +35,6 @@ func guarantees(config map[string]string, nodes int) run.Guarantees {
 
 // failoverTime returns the time allowed for electing a new leader: twice the timeout after which a follower and its
 // leader disconnect.
-func failover(config map[string]string) time.Duration {
+func failoverTime(config map[string]string) time.Duration {
 	return 2 * time.Duration(settingInt(config, "sync_limit")) * kind.Duration(config, "tick_time")
 }

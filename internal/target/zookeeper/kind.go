@@ -17,7 +17,7 @@ import (
 // Kind describes the Apache ZooKeeper target.
 var Kind = kind.Kind{
 	Name: "zookeeper", Doc: "Apache ZooKeeper on the JVM, with a choice of garbage collector",
-	Settings: settings, Check: checkSettings, Admin: adminPaths, Guarantees: guarantees, Failover: failover,
+	Settings: settings, Check: checkSettings, Admin: adminPaths, Guarantees: guarantees, Failover: failoverTime,
 	Logins:  []string{kind.UserPassword},
 	Actions: []string{plan.MemberAdd, plan.MemberRemove}, Fixed: []string{"reads"}, Workloads: []string{catalog.Lease},
 }
@@ -79,22 +79,22 @@ var reservedFields = []string{
 
 // checkSettings returns the errors in the settings for extra allocation ("garbage") and in the extra zoo.cfg lines.
 func checkSettings(config map[string]string) (out []kind.Mistake) {
-	bad := func(setting, hint, format string, a ...any) {
+	addError := func(setting, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...), Hint: hint})
 	}
 	if g := config["garbage"]; g != "" {
 		if _, err := quantity.ParseByteRate(g); err != nil {
-			bad("garbage", "", "%v", err)
+			addError("garbage", "", "%v", err)
 		}
 	}
 	heap := settingInt(config, "heap")
 	kept := settingInt(config, "garbage_kept")
 	if kept > heap/2 {
-		bad("garbage_kept", "increase heap", "%s is more than half of the heap of %s", quantity.Size(kept),
+		addError("garbage_kept", "increase heap", "%s is more than half of the heap of %s", quantity.Size(kept),
 			quantity.Size(heap))
 	}
 	if kept > 0 && garbageRate(config) == 0 {
-		bad("garbage_kept", "add garbage: 50MiB/s", "garbage_kept has no effect without garbage")
+		addError("garbage_kept", "add garbage: 50MiB/s", "garbage_kept has no effect without garbage")
 	}
 	for line := range strings.Lines(config["zoo_cfg"]) {
 		name, _, ok := strings.Cut(strings.TrimSpace(line), "=")
@@ -102,9 +102,9 @@ func checkSettings(config map[string]string) (out []kind.Mistake) {
 		switch {
 		case name == "" || strings.HasPrefix(name, "#"):
 		case !ok:
-			bad("zoo_cfg", "write NAME=VALUE", "%q is not a valid zoo.cfg line", name)
+			addError("zoo_cfg", "write NAME=VALUE", "%q is not a valid zoo.cfg line", name)
 		case slices.Contains(reservedFields, name) || strings.HasPrefix(name, "server."):
-			bad("zoo_cfg", "", "%s is set by brownout, or has its own setting", name)
+			addError("zoo_cfg", "", "%s is set by brownout, or has its own setting", name)
 		}
 	}
 	return out

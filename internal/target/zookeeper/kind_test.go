@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestCheckSettings(t *testing.T) {
+func TestSettingsValidationRejectsBadAllocationSettingsAndZooCfgLines(t *testing.T) {
 	for _, tt := range []struct {
 		config map[string]string
 		want   string // a prefix of the only expected error, or "" if the settings are valid

@@ -14,8 +14,8 @@ import (
 // In the lease workload, each lease is a separate session, and a lock is an ephemeral znode that holds the holder's
 // name.
 
-// optionTick is the client option that holds the tick time. ZooKeeper rounds a session's expiry up to the next tick.
-const optionTick = "tick_time"
+// optionTickTime is the client option that holds the tick time. ZooKeeper rounds a session's expiry up to the next tick.
+const optionTickTime = "tick_time"
 
 const (
 	typeCreate2      = 15 // a create whose reply has the znode's metadata
@@ -26,15 +26,15 @@ const (
 // Supports implements [client.Extender].
 func (*caller) Supports(kind history.Kind) bool { return catalog.IsLease(kind) }
 
-func (o *operation) lease(req history.Request) (rep history.Reply, err error) {
+func (o *operation) doLeaseOperation(req history.Request) (rep history.Reply, err error) {
 	want := catalog.LeaseOf(req)
 	var reply any
 	switch {
 	case req.Kind == catalog.Inspect:
-		reply, err = o.inspect()
+		reply, err = o.readLockHolder()
 	case req.Kind == catalog.Acquire:
 		reply, err = o.acquire(want)
-	case o.c.holder == nil:
+	case o.caller.leaseHolder == nil:
 		o.result = client.Refused
 		return rep, errors.New("this client has acquired no lease")
 	case req.Kind == catalog.Renew:
@@ -48,7 +48,7 @@ func (o *operation) lease(req history.Request) (rep history.Reply, err error) {
 
 // readLockHolder returns the lock's holder. It first writes to the parent znode to make the read current, because a
 // write needs a quorum and a sync does not.
-func (o *operation) inspect() (lock catalog.Inspection, err error) {
+func (o *operation) readLockHolder() (lock catalog.Inspection, err error) {
 	path := o.path
 	o.path = parentPath
 	_, err = o.set(nil, anyVersion)
@@ -69,12 +69,12 @@ func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition,
 		o.result = client.Never
 		return got, err
 	}
-	if o.c.holder != nil {
-		_ = o.c.holder.Close() // The previous lease's session is left to expire.
+	if o.caller.leaseHolder != nil {
+		_ = o.caller.leaseHolder.Close() // The previous lease's session is left to expire.
 	}
-	o.c.holder = newSessionCaller(o.c.to, time.Duration(want.TTLMS)*time.Millisecond)
-	err = o.asHolder(func() error {
-		c := o.c
+	o.caller.leaseHolder = newSessionCaller(o.caller.to, time.Duration(want.TTLMS)*time.Millisecond)
+	err = o.inLeaseSession(func() error {
+		c := o.caller
 		c.sendBuf = c.sendBuf[:0]
 		c.appendCreate(typeCreate2, o.path, &want.Holder, flagEphemeral)
 		var m message
@@ -86,12 +86,12 @@ func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition,
 		case err != nil || code == codeNodeExists:
 			return err
 		case code != codeOK:
-			return o.fail(code)
+			return o.recordFailure(code)
 		}
 		m.readBuffer() // Skip the path in the reply.
 		got = catalog.Acquisition{
 			Acquired: true, Token: m.readLong(), TTLMS: c.session.timeout.Milliseconds(),
-			SlackMS: kind.Duration(c.to.Options, optionTick).Milliseconds(),
+			SlackMS: kind.Duration(c.to.Options, optionTickTime).Milliseconds(),
 		}
 		o.result = client.Maybe
 		return m.err
@@ -104,14 +104,14 @@ func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition,
 // readLockHolder shows that this leader is still current.
 func (o *operation) renew(holder string) (catalog.Renewal, error) {
 	var lock catalog.Inspection
-	o.c.holder.conns.Drop(o.c.holder.attachedAddr)
-	err := o.asHolder(func() (err error) {
-		lock, err = o.inspect()
+	o.caller.leaseHolder.conns.Drop(o.caller.leaseHolder.attachedAddr)
+	err := o.inLeaseSession(func() (err error) {
+		lock, err = o.readLockHolder()
 		return err
 	})
-	expired := sessionExpired(err)
+	expired := isSessionExpired(err)
 	if expired {
-		lock, err = o.inspect()
+		lock, err = o.readLockHolder()
 	}
 	held := lock.Holder != nil && *lock.Holder == holder
 	if err == nil && expired && held {
@@ -123,11 +123,11 @@ func (o *operation) renew(holder string) (catalog.Renewal, error) {
 
 // release closes the lease's session. If the session has already expired, release succeeds only if its znode is gone.
 func (o *operation) release(holder string) error {
-	err := o.asHolder(o.closeSession)
-	if !sessionExpired(err) {
+	err := o.inLeaseSession(o.closeSession)
+	if !isSessionExpired(err) {
 		return err
 	}
-	lock, inspectErr := o.inspect()
+	lock, inspectErr := o.readLockHolder()
 	if inspectErr == nil && (lock.Holder == nil || *lock.Holder != holder) {
 		return nil
 	}
@@ -135,28 +135,28 @@ func (o *operation) release(holder string) error {
 	return err
 }
 
-func sessionExpired(err error) bool {
-	return errors.Is(err, errExpired) || errors.Is(err, codeError(codeSessionExpired))
+func isSessionExpired(err error) bool {
+	return errors.Is(err, errSessionExpired) || errors.Is(err, codeError(codeSessionExpired))
 }
 
 func (o *operation) closeSession() error {
-	o.c.sendBuf = o.c.sendBuf[:0]
-	f := o.c.beginRequest(typeCloseSession)
-	o.c.sendBuf = f.finish()
+	o.caller.sendBuf = o.caller.sendBuf[:0]
+	f := o.caller.beginRequest(typeCloseSession)
+	o.caller.sendBuf = f.finish()
 	_, err := o.sendWrite()
 	return err
 }
 
 // inLeaseSession runs do in the session that acquired the latest lease. If that session has expired, it is not replaced
 // by a new session.
-func (o *operation) asHolder(do func() error) error {
-	own := o.c
-	holder := o.c.holder
+func (o *operation) inLeaseSession(do func() error) error {
+	own := o.caller
+	holder := o.caller.leaseHolder
 	saved := holder.session
-	holder.moveTo(o.addr)
-	o.c = holder
+	holder.attachSessionTo(o.addr)
+	o.caller = holder
 	err := do()
-	o.c = own
+	o.caller = own
 	if holder.session.id == 0 {
 		holder.session = saved
 	}

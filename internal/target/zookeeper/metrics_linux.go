@@ -27,10 +27,10 @@ type nodeMetrics struct {
 type processMetrics struct {
 	processNumber int
 	log           gcLog
-	offset        int64 // how many bytes of the GC log have been read
+	logOffset     int64 // how many bytes of the GC log have been read
 
-	mntrValues map[string]float64 // the values of the latest mntr reply, refreshed every slowPollInterval
-	mntrTime   time.Time
+	mntrValues    map[string]float64 // the values of the latest mntr reply, refreshed every slowPollInterval
+	mntrQueriedAt time.Time
 
 	pid             int
 	gcThreads       []int // the IDs of the garbage collector's threads
@@ -43,10 +43,10 @@ const slowPollInterval = time.Second
 // Metrics implements [cluster.Metered].
 func (t *Target) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
 	t.mu.Lock()
-	w := t.nodes[n.Name()]
+	w := t.nodeMetrics[n.Name()]
 	if w == nil {
 		w = &nodeMetrics{}
-		t.nodes[n.Name()] = w
+		t.nodeMetrics[n.Name()] = w
 	}
 	t.mu.Unlock()
 	w.mu.Lock()
@@ -62,10 +62,10 @@ func (t *Target) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 	if err != nil && !errors.Is(err, errNotServing) {
 		return nil, err
 	}
-	if err == nil && time.Since(w.mntrTime) >= slowPollInterval {
+	if err == nil && time.Since(w.mntrQueriedAt) >= slowPollInterval {
 		if text, err := queryNode(ctx, n, "mntr"); err == nil {
 			w.mntrValues = parseMntr(text)
-			w.mntrTime = time.Now()
+			w.mntrQueriedAt = time.Now()
 		}
 	}
 	if err := w.readLog(filepath.Join(n.Dir(), "notes", gcLogName(w.processNumber))); err != nil {
@@ -90,21 +90,21 @@ func (w *processMetrics) readLog(path string) error {
 		return err
 	}
 	defer f.Close()
-	n, err := io.Copy(&w.log, io.NewSectionReader(f, w.offset, 1<<62))
-	w.offset += n
+	n, err := io.Copy(&w.log, io.NewSectionReader(f, w.logOffset, 1<<62))
+	w.logOffset += n
 	return err
 }
 
 // addServerMetrics adds the metrics from a node's srvr and mntr replies to v.
 func addServerMetrics(v map[string]float64, s server, monitor map[string]float64) {
 	if s.mode != "" {
-		v[run.KVClients] = max(0, s.clients-1) // Exclude the connection of this query.
-		v[run.ZKRequests] = s.requests
-		v[run.ZKReceived] = s.received
-		v[run.ZKSent] = s.sent
-		v[run.ZKZnodes] = s.znodes
-		v[run.ZKLatencyAvg] = s.latencyAvg * 1e6
-		v[run.ZKLatencyMax] = s.latencyMax * 1e6
+		v[run.KVClients] = max(0, s.connections-1) // Exclude the connection of this query.
+		v[run.ZKRequests] = s.outstandingRequests
+		v[run.ZKReceived] = s.packetsReceived
+		v[run.ZKSent] = s.packetsSent
+		v[run.ZKZnodes] = s.znodeCount
+		v[run.ZKLatencyAvg] = s.avgLatencyMS * 1e6
+		v[run.ZKLatencyMax] = s.maxLatencyMS * 1e6
 		v[run.ZKEpoch] = float64(s.zxid >> 32)
 		v[run.ZKTransactions] = float64(s.zxid & (1<<32 - 1))
 		v[run.ZKLeads] = 0
@@ -129,14 +129,14 @@ func addServerMetrics(v map[string]float64, s server, monitor map[string]float64
 func addGCMetrics(v map[string]float64, l *gcLog) {
 	for pause, s := range map[string]*pauseStats{"gc_pause": &l.gcPauses, "other_pause": &l.otherPauses} {
 		v[run.MetricName(run.KVPauseCount, pause)] = float64(s.count)
-		v[run.MetricName(run.KVPauseP99, pause)] = float64(s.lengths.Quantile(0.99))
-		v[run.MetricName(run.KVPauseMax, pause)] = float64(s.lengths.Max())
+		v[run.MetricName(run.KVPauseP99, pause)] = float64(s.durations.Quantile(0.99))
+		v[run.MetricName(run.KVPauseMax, pause)] = float64(s.durations.Max())
 	}
 	v[run.KVGCPause] = float64(l.gcPauses.ns)
 	v[run.KVGCCycles] = float64(l.collections)
-	v[run.KVAllocated] = float64(l.allocated)
-	v[run.ZKHeapBefore] = float64(l.heapBefore)
-	v[run.ZKHeapAfter] = float64(l.heapAfter)
+	v[run.KVAllocated] = float64(l.allocatedBytes)
+	v[run.ZKHeapBefore] = float64(l.heapBytesBefore)
+	v[run.ZKHeapAfter] = float64(l.heapBytesAfter)
 	v[run.ZKStallCount] = float64(l.allocationStalls.count)
 	v[run.ZKStallTime] = float64(l.allocationStalls.ns)
 	for _, kind := range []string{pauseYoung, pauseFull, pauseMark} {

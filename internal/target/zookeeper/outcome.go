@@ -50,8 +50,8 @@ func (e codeError) Error() string {
 	return fmt.Sprintf("ZooKeeper error %d", int32(e))
 }
 
-// resultOf returns the result of a write that failed with the code c.
-func resultOf(c replyCode) client.Result {
+// resultForCode returns the result of a write that failed with the code c.
+func resultForCode(c replyCode) client.Result {
 	if known, ok := errorCodes[c]; ok {
 		return known.result
 	}

@@ -29,16 +29,16 @@ const (
 
 // A Target starts ZooKeeper on a cluster's nodes.
 type Target struct {
-	config       map[string]string
-	program      installation
-	homes        map[string]installation // other installations that restarts switch to, keyed by the "home" setting
-	nodeSettings kind.NodeSettings
+	config             map[string]string
+	program            installation
+	otherInstallations map[string]installation // other installations that restarts switch to, keyed by the "home" setting
+	nodeSettings       kind.NodeSettings
 
 	reconfigurable bool // reconfigurable is true if AllowMemberChanges has enabled dynamic reconfiguration.
 
-	mu    sync.Mutex
-	nodes map[string]*nodeMetrics // the state that Metrics keeps between calls, keyed by node name
-	terms map[string]termHistory  // the terms that Status has observed, keyed by node name
+	mu          sync.Mutex
+	nodeMetrics map[string]*nodeMetrics // the state that Metrics keeps between calls, keyed by node name
+	terms       map[string]termHistory  // the terms that Status has observed, keyed by node name
 }
 
 // A termHistory records the terms (ZooKeeper's epochs) in which a node has been observed.
@@ -63,8 +63,8 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	}
 	found, err := findInstallation(p.Config["home"])
 	return &Target{
-		config: p.Config, program: found, homes: map[string]installation{},
-		nodes: map[string]*nodeMetrics{}, terms: map[string]termHistory{},
+		config: p.Config, program: found, otherInstallations: map[string]installation{},
+		nodeMetrics: map[string]*nodeMetrics{}, terms: map[string]termHistory{},
 	}, err
 }
 
@@ -74,11 +74,11 @@ func (t *Target) ClientPort() int { return clientPort }
 // Protocol implements [cluster.Speaker].
 func (t *Target) Protocol() (name string, options map[string]string) {
 	options = map[string]string{
-		optionReads: settingValue(t.config, "reads"),
-		optionTick:  settingValue(t.config, optionTick),
+		optionReads:    settingValue(t.config, "reads"),
+		optionTickTime: settingValue(t.config, optionTickTime),
 	}
 	if t.config["zoo_cfg"]+t.config["jvm"] != "" {
-		options[optionCustom] = "true"
+		options[optionCustomConfig] = "true"
 	}
 	return Kind.Name, options
 }
@@ -163,7 +163,7 @@ func (t *Target) jvmOptions(config map[string]string, processNumber int) []strin
 		// Runs are short, so fast compilation matters more than highly optimized code.
 		"-XX:TieredStopAtLevel=1",
 		"-Dsun.net.inetaddr.ttl=1", // By default, a peer's old address would be cached for 30 s.
-		"-cp", "/run/java:" + cmp.Or(t.homes[config["home"]], t.program).classPath,
+		"-cp", "/run/java:" + cmp.Or(t.otherInstallations[config["home"]], t.program).classPath,
 	}
 	for _, class := range []string{"ZooKeeperServer", "ZKDatabase", "persistence.FileTxnSnapLog", "quorum.Leader"} {
 		// Log the same classes at INFO level as logConfig does.
@@ -215,13 +215,13 @@ func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []by
 	if t.reconfigurable {
 		b.WriteString("reconfigEnabled=true\nstandaloneEnabled=false\nskipACL=yes\n")
 	}
-	b.WriteString(accessLines(peers[0].Access()) + config["zoo_cfg"] + "\n")
+	b.WriteString(accessConfigLines(peers[0].Access()) + config["zoo_cfg"] + "\n")
 	return []byte(b.String())
 }
 
 // queryNode sends a four-letter command to n from inside its network namespace, and returns the reply.
 func queryNode(ctx context.Context, n *cluster.Node, word string) (string, error) {
-	return sendFourLetter(ctx, inside.Dialer(n), net.JoinHostPort("127.0.0.1", strconv.Itoa(clientPort)), word,
+	return sendFourLetterCommand(ctx, inside.Dialer(n), net.JoinHostPort("127.0.0.1", strconv.Itoa(clientPort)), word,
 		inside.Within)
 }
 
@@ -267,8 +267,8 @@ func (t *Target) roleMatchesTerm(n *cluster.Node, s server) bool {
 	defer t.mu.Unlock()
 	seen := t.terms[n.Name()]
 	term := s.zxid >> 32
-	if life := n.Lives(); life != seen.processNumber {
-		seen.processNumber = life
+	if processNumber := n.Lives(); processNumber != seen.processNumber {
+		seen.processNumber = processNumber
 		seen.staleTerm = max(seen.staleTerm, seen.lastTerm)
 		seen.leaderSince = time.Time{}
 	}

@@ -66,7 +66,7 @@ func TestSettingsIncludeDefaults(t *testing.T) {
 	}
 }
 
-func TestExternalUnusableHomeIsRejected(t *testing.T) {
+func TestExternalUnusableInstallationDirectoryIsRejected(t *testing.T) {
 	needs.Host(t, zookeeperInstalled)
 	for _, tt := range []struct{ home, jar, want string }{
 		{"/opt/no such directory", "", "has 0 files"},
@@ -84,13 +84,13 @@ func TestExternalUnusableHomeIsRejected(t *testing.T) {
 		}
 	}
 	for version, want := range map[string][2]int{"3.8.0": {3, 8}, "17": {17, 0}, "17.0.15": {17, 0}, "": {0, 0}} {
-		if major, minor := majorMinor(version); major != want[0] || minor != want[1] {
+		if major, minor := parseMajorMinor(version); major != want[0] || minor != want[1] {
 			t.Errorf("%q: %d, %d", version, major, minor)
 		}
 	}
 }
 
-func TestMetricNamesMatchTheMetricsTable(t *testing.T) {
+func TestReportedMetricsMatchDeclaredMetricNames(t *testing.T) {
 	v := map[string]float64{}
 	s, err := parseSrvr(srvrReply)
 	if err != nil {
@@ -117,7 +117,7 @@ func TestMetricNamesMatchTheMetricsTable(t *testing.T) {
 }
 
 // The embedded class file must be identical to what javac 17 compiles from jvm/Garbage.java.
-func TestExternalGarbageClassMatchesItsJavaSource(t *testing.T) {
+func TestExternalEmbeddedClassFileMatchesItsJavaSource(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Need{Name: "javac", External: true, Check: func() string {
 		if out, _ := exec.Command("javac", "-version").CombinedOutput(); !strings.HasPrefix(string(out), "javac 17.") {
