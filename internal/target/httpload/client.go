@@ -94,7 +94,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, op h
 	if failed.Err != nil {
 		return failed
 	}
-	return c.classify(planned, status)
+	return c.attemptForStatus(planned, status)
 }
 
 // send sends one request and returns the status of the response. If there is no response, it returns a failed attempt
@@ -142,9 +142,9 @@ func (c *caller) readResponse(in io.Reader, req *http.Request) (*http.Response, 
 	}
 }
 
-// classify converts a response status to an Attempt. It never returns [client.Never], because the client would then
+// attemptForStatus converts a response status to an Attempt. It never returns [client.Never], because the client would then
 // send the request again.
-func (c *caller) classify(r plan.HTTPRequest, status int) client.Attempt {
+func (c *caller) attemptForStatus(r plan.HTTPRequest, status int) client.Attempt {
 	if acceptsStatus(r, status) || (c.isProbe && status < http.StatusInternalServerError) {
 		data := history.Data(`{"status":` + strconv.Itoa(status) + "}")
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: data}}

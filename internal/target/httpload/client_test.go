@@ -21,7 +21,7 @@ import (
 	"brownout/internal/workload"
 )
 
-func clusterOf(s *httptest.Server, r plan.HTTPRequest) workload.Cluster {
+func newTestCluster(s *httptest.Server, r plan.HTTPRequest) workload.Cluster {
 	r.Name = "op"
 	r.Status = append(r.Status, "2xx")
 	return workload.Cluster{
@@ -30,7 +30,7 @@ func clusterOf(s *httptest.Server, r plan.HTTPRequest) workload.Cluster {
 	}
 }
 
-func dial(t *testing.T, to workload.Cluster) func(key string) history.Reply {
+func newRequestSender(t *testing.T, to workload.Cluster) func(key string) history.Reply {
 	c, err := NewDialer().Dial(t.Context(), to)
 	if err != nil {
 		t.Fatal(err)
@@ -83,11 +83,11 @@ func TestEachOperationSendsExactlyOneHTTPRequest(t *testing.T) {
 		{method: "GET", key: "drop", want: history.Unknown},
 		{method: "GET", key: "short", want: history.Unknown},
 	} {
-		to := clusterOf(server, plan.HTTPRequest{Method: tt.method, Path: "/{key}", Status: []string{tt.accepted}})
+		to := newTestCluster(server, plan.HTTPRequest{Method: tt.method, Path: "/{key}", Status: []string{tt.accepted}})
 		if tt.probe {
 			to.Options[OptionProbe] = "true"
 		}
-		do := dial(t, to)
+		do := newRequestSender(t, to)
 		got := []history.Outcome{do("200").Outcome, do(tt.key).Outcome, do("200").Outcome}
 		if got[0] != history.OK || got[1] != tt.want || got[2] != history.OK || len(seen) != 3 {
 			t.Errorf("%+v: outcomes %v of %d requests", tt, got, len(seen))
@@ -106,7 +106,7 @@ func TestPlaceholdersAndHeadersReachTheServer(t *testing.T) {
 			string(body))
 	}))
 	defer server.Close()
-	rep := dial(t, clusterOf(server, plan.HTTPRequest{
+	rep := newRequestSender(t, newTestCluster(server, plan.HTTPRequest{
 		Method: "PUT", Path: "//a%2Fb/{key}?n={key.number}", Headers: map[string]string{"host": "shop", "x-id": "{id}"},
 		Body: `{"q":"{user{{id}}}","v":"{value}","id":{id}}`,
 	}))("k7")
@@ -119,7 +119,7 @@ func TestPlaceholdersAndHeadersReachTheServer(t *testing.T) {
 	}
 }
 
-func TestAdmitErrorNamesMisconfiguredField(t *testing.T) {
+func TestAccessCheckErrorNamesMisconfiguredField(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer right" {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -142,7 +142,7 @@ func TestAdmitErrorNamesMisconfiguredField(t *testing.T) {
 		{token: "right", serverName: "other", want: "target.tls.server_name"},
 		{token: "right", headers: map[string]string{"Authorization": "wrong"}, want: "the header Authorization"},
 	} {
-		to := clusterOf(server, plan.HTTPRequest{Method: "POST", Path: "/", Headers: tt.headers})
+		to := newTestCluster(server, plan.HTTPRequest{Method: "POST", Path: "/", Headers: tt.headers})
 		to.Access = &access.Access{Auth: access.Login{Token: tt.token}, TLS: &access.TLS{CA: ca, ServerName: tt.serverName}}
 		c, _ := newCaller(to)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -168,17 +168,17 @@ func FuzzRequest(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var wire bytes.Buffer
-		if err := req.Write(&wire); err != nil {
+		var serialized bytes.Buffer
+		if err := req.Write(&serialized); err != nil {
 			t.Fatal(err)
 		}
-		in := bufio.NewReader(&wire)
+		in := bufio.NewReader(&serialized)
 		got, err := http.ReadRequest(in)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if b, _ := io.ReadAll(got.Body); string(b) != Expand(body, op) || in.Buffered()+wire.Len() > 0 {
-			t.Errorf("body %q, and %d more bytes", b, in.Buffered()+wire.Len())
+		if b, _ := io.ReadAll(got.Body); string(b) != Expand(body, op) || in.Buffered()+serialized.Len() > 0 {
+			t.Errorf("body %q, and %d more bytes", b, in.Buffered()+serialized.Len())
 		}
 	})
 }
