@@ -92,7 +92,7 @@ func (c *caller) Start(ctx context.Context, addr string) error {
 	declareMu.Lock()
 	defer declareMu.Unlock()
 	for i := range min(c.to.Keys, maxQueuesAtStart) {
-		if c.conn.declare("k"+strconv.Itoa(i)) != nil {
+		if c.conn.declareQueue("k"+strconv.Itoa(i)) != nil {
 			c.dropConnection()
 			break
 		}

@@ -90,7 +90,7 @@ func (s brokerScript) serve(conn net.Conn, published *atomic.Int64) {
 	}
 }
 
-func (s brokerScript) cluster(published *atomic.Int64) workload.Cluster {
+func (s brokerScript) newCluster(published *atomic.Int64) workload.Cluster {
 	return workload.Cluster{
 		Endpoints: []workload.Endpoint{{Node: "n1", Addr: "broker:5672"}},
 		Connect: func(context.Context, string, string) (net.Conn, error) {
@@ -101,7 +101,7 @@ func (s brokerScript) cluster(published *atomic.Int64) workload.Cluster {
 	}
 }
 
-func TestOperationOutcomeForEachBrokerReply(t *testing.T) {
+func TestBrokerReplyDeterminesOperationOutcome(t *testing.T) {
 	enqueue := history.Request{Kind: history.Enqueue, Key: "q", Value: "v1"}
 	drain := history.Request{Kind: history.Dequeue, Key: "q", Data: `{"max":1,"drain":true}`}
 	returned := []frame{methodFrame(60, 50, zeros(5)), {2, "\x00\x3c" + zeros(12)}, confirmFrame}
@@ -132,7 +132,7 @@ func TestOperationOutcomeForEachBrokerReply(t *testing.T) {
 			var published atomic.Int64
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			c, err := NewDialer().Dial(ctx, tt.broker.cluster(&published))
+			c, err := NewDialer().Dial(ctx, tt.broker.newCluster(&published))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -151,7 +151,7 @@ func TestBlockedPublishReportsBrokerAlarmReason(t *testing.T) {
 		broker := brokerScript{"body": {methodFrame(10, 60, "\x0blow on disk")}} // connection.blocked
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		c, err := NewDialer().Dial(ctx, broker.cluster(new(atomic.Int64)))
+		c, err := NewDialer().Dial(ctx, broker.newCluster(new(atomic.Int64)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -163,7 +163,7 @@ func TestBlockedPublishReportsBrokerAlarmReason(t *testing.T) {
 	})
 }
 
-func TestCheckAccessNamesFieldForRefusedConnection(t *testing.T) {
+func TestRefusedConnectionErrorNamesTheScenarioFieldToFix(t *testing.T) {
 	for _, tt := range []struct {
 		broker brokerScript
 		field  string // the scenario field that the remedy must name; "" if no refusal is expected
@@ -176,7 +176,7 @@ func TestCheckAccessNamesFieldForRefusedConnection(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			err := NewDialer().CheckAccess(ctx, tt.broker.cluster(nil), "broker:5672", "k0")
+			err := NewDialer().CheckAccess(ctx, tt.broker.newCluster(nil), "broker:5672", "k0")
 			if access.Refused(err) != (tt.field != "") || !strings.Contains(fmt.Sprint(err), tt.field) {
 				t.Errorf("%v: got %v, want a remedy with %q", tt.broker, err, tt.field)
 			}

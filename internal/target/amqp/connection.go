@@ -29,12 +29,12 @@ type connection struct {
 	socket    net.Conn
 	broker    *amqp091.Connection
 
-	channel *amqp091.Channel // used for publishing; at most one publish is unconfirmed at a time
-	returns chan amqp091.Return
-	closed  chan *amqp091.Error
+	channel          *amqp091.Channel // used for publishing; at most one publish is unconfirmed at a time
+	returnedMessages chan amqp091.Return
+	closeErrors      chan *amqp091.Error
 
-	declared      map[string]bool
-	subscriptions map[string]*subscription // keyed by queue name
+	declaredQueues map[string]bool
+	subscriptions  map[string]*subscription // keyed by queue name
 }
 
 // connect opens a connection to a broker and logs in. ctx must have a deadline.
@@ -49,7 +49,7 @@ func connect(ctx context.Context, to workload.Cluster, addr string) (*connection
 	}
 	c := &connection{
 		addr: addr, socket: socket, queueType: cmp.Or(to.Settings["queue_type"], "quorum"),
-		declared: map[string]bool{}, subscriptions: map[string]*subscription{},
+		declaredQueues: map[string]bool{}, subscriptions: map[string]*subscription{},
 	}
 	stop := c.closeWhenDone(ctx)
 	err = c.handshake(to)
@@ -78,8 +78,8 @@ func (c *connection) handshake(to workload.Cluster) (err error) {
 	if c.channel, err = c.broker.Channel(); err != nil {
 		return err
 	}
-	c.returns = c.channel.NotifyReturn(make(chan amqp091.Return, 1))
-	c.closed = c.channel.NotifyClose(make(chan *amqp091.Error, 1))
+	c.returnedMessages = c.channel.NotifyReturn(make(chan amqp091.Return, 1))
+	c.closeErrors = c.channel.NotifyClose(make(chan *amqp091.Error, 1))
 	return c.channel.Confirm(false)
 }
 
@@ -89,9 +89,9 @@ func (c *connection) closeWhenDone(ctx context.Context) (stop func() bool) {
 	return context.AfterFunc(ctx, func() { c.socket.Close() })
 }
 
-// declare creates a durable queue unless it exists. A queue that the user has created keeps its type and arguments.
-func (c *connection) declare(queue string) error {
-	if c.declared[queue] {
+// declareQueue creates a durable queue unless it exists. A queue that the user has created keeps its type and arguments.
+func (c *connection) declareQueue(queue string) error {
+	if c.declaredQueues[queue] {
 		return nil
 	}
 	err := c.onTemporaryChannel(func(ch *amqp091.Channel) error {
@@ -110,7 +110,7 @@ func (c *connection) declare(queue string) error {
 			return err
 		})
 	}
-	c.declared[queue] = err == nil
+	c.declaredQueues[queue] = err == nil
 	return err
 }
 

@@ -28,7 +28,7 @@ type subscription struct {
 	pollingForEmpty bool
 }
 
-func successAttempt(data history.Data) client.Attempt {
+func newSuccessAttempt(data history.Data) client.Attempt {
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: data}}
 }
 
@@ -36,20 +36,20 @@ func (c *connection) send(req history.Request) client.Attempt {
 	if req.Kind == history.Ack || req.Kind == history.Nack {
 		return c.sendAckOrNack(req)
 	}
-	if err := c.declare(req.Key); err != nil {
+	if err := c.declareQueue(req.Key); err != nil {
 		return client.NoReply(false, fmt.Errorf("declare the queue: %w", err))
 	}
 	if req.Kind == history.Enqueue {
 		if err := c.publish(req); err != nil {
 			return client.NoReply(true, err)
 		}
-		return successAttempt("")
+		return newSuccessAttempt("")
 	}
 	batch, err := c.dequeue(req.Key, catalog.PullOf(req))
 	if err != nil {
 		return client.NoReply(true, err)
 	}
-	return successAttempt(catalog.Encode(batch))
+	return newSuccessAttempt(catalog.Encode(batch))
 }
 
 // publish sends a message and waits for the broker's confirm. After any error the outcome is unknown, because a broker
@@ -64,12 +64,12 @@ func (c *connection) publish(req history.Request) error {
 	}
 	confirmed := confirm.Wait()
 	switch {
-	case len(c.returns) > 0:
-		return fmt.Errorf("the broker returned the message: %s", (<-c.returns).ReplyText)
+	case len(c.returnedMessages) > 0:
+		return fmt.Errorf("the broker returned the message: %s", (<-c.returnedMessages).ReplyText)
 	case confirmed:
 		return nil
-	case len(c.closed) > 0:
-		return fmt.Errorf("no confirm: %w", <-c.closed)
+	case len(c.closeErrors) > 0:
+		return fmt.Errorf("no confirm: %w", <-c.closeErrors)
 	}
 	return errors.New("the broker nacked the message")
 }
@@ -191,5 +191,5 @@ func (c *connection) sendAckOrNack(req history.Request) client.Attempt {
 		}
 		delete(s.unacked, id)
 	}
-	return successAttempt("")
+	return newSuccessAttempt("")
 }
