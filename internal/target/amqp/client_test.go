@@ -118,7 +118,7 @@ func TestBrokerReplyDeterminesOperationOutcome(t *testing.T) {
 		{"closed before the confirm", brokerScript{"body": {hangUpFrame}}, enqueue, "unknown", 1},
 		{"no confirm", brokerScript{"body": nil}, enqueue, "unknown", 1},
 		{"closed before the publish", brokerScript{"50.10": {hangUpFrame}}, enqueue, "fail", 0},
-		{"silent handshake", brokerScript{"header": nil}, enqueue, "fail", 0},
+		{"no reply to the handshake", brokerScript{"header": nil}, enqueue, "fail", 0},
 		{"ack on another channel", nil, history.Request{Kind: history.Ack, Data: `{"ids":["1"]}`}, "fail", 0},
 		{"empty", nil, drain, `ok{"messages":[],"empty":true}`, 0},
 		{
