@@ -86,7 +86,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 		return err
 	}
 	defer s.applyDeadline(ctx, deadline)()
-	role, err := s.role()
+	role, err := s.queryRole()
 	if err == nil {
 		err = s.prepare(c.to.Final)
 	}
@@ -94,7 +94,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 		s.close()
 		return err
 	}
-	s.standby = !role.Writable
+	s.isStandby = !role.Writable
 	c.sessions[addr] = s
 	return nil
 }
@@ -149,19 +149,19 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		c.drop(addr)
 	}
 	switch {
-	case class == classReadOnly, class == classNoTable && s.standby:
+	case class == classReadOnly, class == classNoTable && s.isStandby:
 		return c.redirect(addr, err)
 	case class == classNoTable && c.sessions[addr] != nil:
 		return c.createTable(addr, err)
 	case class == classDenied:
-		return forbiddenAttempt(addr, err)
+		return newForbiddenAttempt(addr, err)
 	}
-	return failedAttempt(class, at, err)
+	return newFailedAttempt(class, at, err)
 }
 
-// failedAttempt returns the result of an operation that failed at the given stage. An operation may be retried only if
+// newFailedAttempt returns the result of an operation that failed at the given stage. An operation may be retried only if
 // it has sent no read or write.
-func failedAttempt(class errorClass, at stage, err error) client.Attempt {
+func newFailedAttempt(class errorClass, at operationStage, err error) client.Attempt {
 	a := client.Attempt{Result: client.Refused, Err: err, Broken: class == classNoResponse || class == classUnavailable}
 	if class == classNoResponse {
 		a.Err = &client.NoAnswerError{Err: err}
@@ -182,13 +182,13 @@ func (c *caller) canServe(s *session, req history.Request) (bool, error) {
 	// A hot standby refuses serializable transactions.
 	needsPrimary := c.leaderOnly || (c.config.Protocol == Postgres && c.isolationLevel == catalog.Serializable)
 	switch writes := !req.Kind.IsRead(); {
-	case s.standby && (writes || needsPrimary): // Query the role again, because the standby may have been promoted.
-		role, err := s.role()
-		s.standby = !role.Writable
+	case s.isStandby && (writes || needsPrimary): // Query the role again, because the standby may have been promoted.
+		role, err := s.queryRole()
+		s.isStandby = !role.Writable
 		return role.Writable, err
 	case writes && len(c.to.Endpoints) > 1:
-		demoted, err := s.demoted()
-		s.standby = demoted
+		demoted, err := s.isDemoted()
+		s.isStandby = demoted
 		return !demoted, err
 	}
 	return true, nil
@@ -202,7 +202,7 @@ func (c *caller) redirect(addr string, err error) client.Attempt {
 		c.drop(addr) // Through a proxy, the next connection may reach the primary.
 		return client.Attempt{Result: client.Never, Err: err}
 	}
-	if s := c.sessions[all[c.primaryIndex].Addr]; s == nil || s.standby {
+	if s := c.sessions[all[c.primaryIndex].Addr]; s == nil || s.isStandby {
 		c.primaryIndex = (c.primaryIndex + 1) % len(all)
 	}
 	if all[c.primaryIndex].Addr == addr {
@@ -219,14 +219,14 @@ func (c *caller) createTable(addr string, missing error) client.Attempt {
 	switch {
 	case err == nil:
 	case s.classify(err) == classDenied:
-		return forbiddenAttempt(addr, err)
+		return newForbiddenAttempt(addr, err)
 	case s.classify(err) == classNoResponse:
 		c.drop(addr)
 	}
 	return client.Attempt{Result: client.Never, Err: cmp.Or(err, missing)}
 }
 
-func forbiddenAttempt(addr string, err error) client.Attempt {
+func newForbiddenAttempt(addr string, err error) client.Attempt {
 	return client.Attempt{Result: client.Refused, Err: &access.RefusedError{
 		What:   fmt.Sprintf("%s denied a request (%v)", addr, err),
 		Remedy: "set target.database to a database in which target.auth.user may create and write a table",

@@ -28,8 +28,8 @@ type fakePostgres struct {
 	failOn, failure string
 	standby         bool
 
-	mu   sync.Mutex
-	seen []string // the first word of each statement of an operation
+	mu             sync.Mutex
+	seenStatements []string // the first word of each statement of an operation
 }
 
 func (f *fakePostgres) serve(conn net.Conn) {
@@ -43,13 +43,13 @@ func (f *fakePostgres) serve(conn net.Conn) {
 		b.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 		_ = b.Flush() // If Flush fails, so does Receive.
 		m, _ := b.Receive()
-		if q, ok := m.(*pgproto3.Query); !ok || !f.answer(b, q.String) {
+		if q, ok := m.(*pgproto3.Query); !ok || !f.replyTo(b, q.String) {
 			return
 		}
 	}
 }
 
-func (f *fakePostgres) answer(b *pgproto3.Backend, statement string) (keepOpen bool) {
+func (f *fakePostgres) replyTo(b *pgproto3.Backend, statement string) (keepOpen bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	word := strings.Fields(statement)[0]
@@ -57,7 +57,7 @@ func (f *fakePostgres) answer(b *pgproto3.Backend, statement string) (keepOpen b
 	if strings.Contains(statement, "pg_is_in_recovery") {
 		value = fmt.Sprint(f.standby)[:1]
 	} else if word != "SET" {
-		f.seen = append(f.seen, word)
+		f.seenStatements = append(f.seenStatements, word)
 	}
 	if word == f.failOn {
 		f.failOn = ""
@@ -84,7 +84,7 @@ func (f *fakePostgres) answer(b *pgproto3.Backend, statement string) (keepOpen b
 func (f *fakePostgres) statements() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return strings.Join(f.seen, " ")
+	return strings.Join(f.seenStatements, " ")
 }
 
 // runOperation runs one operation against the servers, which are named n1, n2 and so on.
@@ -166,10 +166,10 @@ func TestStandbysServeOnlyReads(t *testing.T) {
 	}
 }
 
-func TestMySQLErrorsDetermineOutcome(t *testing.T) {
+func TestMySQLErrorAndTransactionStageDetermineOutcome(t *testing.T) {
 	for _, tt := range []struct {
 		err     error
-		at      stage
+		at      operationStage
 		want    client.Result
 		aborted bool
 	}{
@@ -186,14 +186,14 @@ func TestMySQLErrorsDetermineOutcome(t *testing.T) {
 		{io.EOF, stageOpen, client.Refused, false},
 		{io.EOF, stageCommitting, client.Maybe, false},
 	} {
-		a := failedAttempt(new(mySQL).classify(tt.err), tt.at, tt.err)
+		a := newFailedAttempt(new(mysqlDriver).classify(tt.err), tt.at, tt.err)
 		if a.Result != tt.want || errors.Is(a.Err, history.ErrAborted) != tt.aborted {
 			t.Errorf("%+v: %+v", tt, a)
 		}
 	}
 }
 
-func TestDocumentedIsolationLevel(t *testing.T) {
+func TestRequestedSQLLevelMapsToDocumentedIsolationGuarantee(t *testing.T) {
 	pair := plan.Layout{{Leaders: selector.OneLeader}, {Leaders: selector.OneLeader}}
 	for _, tt := range []struct {
 		protocol, asked, endpoints string

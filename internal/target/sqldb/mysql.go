@@ -16,7 +16,7 @@ import (
 )
 
 // A mysqlDriver is a connection to MySQL, MariaDB or a Galera node.
-type mySQL struct {
+type mysqlDriver struct {
 	conn            mysqlConn
 	database, table string // the quoted names of the database and the table, ready for use in a statement
 	manyLeaders     bool
@@ -31,9 +31,9 @@ type mysqlConn interface {
 }
 
 func loginMySQL(c Config, a *access.Access, socket net.Conn) (driver, error) {
-	m := &mySQL{manyLeaders: c.ManyLeaders}
+	m := &mysqlDriver{manyLeaders: c.ManyLeaders}
 	m.database = "`" + strings.ReplaceAll(cmp.Or(c.Database, "brownout"), "`", "``") + "`"
-	m.table = m.database + "." + table
+	m.table = m.database + "." + tableName
 	tls, explain := a.ForDriver(socket)
 	config := mysql.NewConfig()
 	config.TLS = tls
@@ -48,14 +48,14 @@ func loginMySQL(c Config, a *access.Access, socket net.Conn) (driver, error) {
 	}
 	conn, err := connector.Connect(context.Background())
 	if err != nil {
-		return nil, mysqlRefusal(a, config.Addr, explain(m.rootCause(err)))
+		return nil, explainMySQLLoginError(a, config.Addr, explain(m.rootCause(err)))
 	}
 	m.conn = conn.(mysqlConn)
 	return m, nil
 }
 
-// mysqlRefusal converts a login error to an error that includes a remedy, if one is known.
-func mysqlRefusal(a *access.Access, addr string, err error) error {
+// explainMySQLLoginError converts a login error to an error that includes a remedy, if one is known.
+func explainMySQLLoginError(a *access.Access, addr string, err error) error {
 	if errors.Is(err, mysql.ErrNoTLS) {
 		return access.TLSUnsupported(addr)
 	}
@@ -82,7 +82,7 @@ func mysqlRefusal(a *access.Access, addr string, err error) error {
 }
 
 // Print implements [mysql.Logger]. The driver calls it on the goroutine that uses the connection.
-func (m *mySQL) Print(parts ...any) {
+func (m *mysqlDriver) Print(parts ...any) {
 	for _, part := range parts {
 		if err, ok := part.(error); ok && m.loggedErr == nil {
 			m.loggedErr = err
@@ -91,20 +91,20 @@ func (m *mySQL) Print(parts ...any) {
 }
 
 // rootCause replaces the driver's generic connection errors with the network error that it logged.
-func (m *mySQL) rootCause(err error) error {
+func (m *mysqlDriver) rootCause(err error) error {
 	if errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, sql.ErrBadConn) {
 		return cmp.Or(m.loggedErr, err)
 	}
 	return err
 }
 
-func (m *mySQL) exec(statement string) error {
+func (m *mysqlDriver) exec(statement string) error {
 	_, err := m.conn.ExecContext(context.Background(), statement, nil)
 	return m.rootCause(err)
 }
 
 // query returns the text columns of each row, by name.
-func (m *mySQL) query(statement string) (all []map[string]string, err error) {
+func (m *mysqlDriver) query(statement string) (all []map[string]string, err error) {
 	rows, err := m.conn.QueryContext(context.Background(), statement, nil)
 	if err != nil {
 		return nil, m.rootCause(err)
@@ -127,14 +127,14 @@ func (m *mySQL) query(statement string) (all []map[string]string, err error) {
 }
 
 // quote returns a string literal for text that has the same meaning in every sql_mode.
-func (*mySQL) quote(text string) string {
+func (*mysqlDriver) quote(text string) string {
 	if strings.ContainsAny(text, `'\`) {
 		return fmt.Sprintf("x'%x'", text)
 	}
 	return "'" + text + "'"
 }
 
-func (m *mySQL) read(key, suffix string) (*string, error) {
+func (m *mysqlDriver) read(key, suffix string) (*string, error) {
 	rows, err := m.query("SELECT v FROM " + m.table + " WHERE k = " + m.quote(key) + suffix)
 	if len(rows) == 0 {
 		return nil, err
@@ -142,7 +142,7 @@ func (m *mySQL) read(key, suffix string) (*string, error) {
 	return new(rows[0]["v"]), nil
 }
 
-func (m *mySQL) write(key, value string, appends bool) error {
+func (m *mysqlDriver) write(key, value string, appends bool) error {
 	update := "VALUES(v)"
 	if appends {
 		update = "CONCAT(v, VALUES(v))"
@@ -151,11 +151,11 @@ func (m *mySQL) write(key, value string, appends bool) error {
 		m.table, m.quote(key), m.quote(value), update))
 }
 
-func (m *mySQL) remove(key string) error {
+func (m *mysqlDriver) remove(key string) error {
 	return m.exec("DELETE FROM " + m.table + " WHERE k = " + m.quote(key))
 }
 
-func (m *mySQL) begin(level string) error {
+func (m *mysqlDriver) begin(level string) error {
 	if level != "" && level != m.level {
 		if err := m.exec("SET SESSION TRANSACTION ISOLATION LEVEL " + level); err != nil {
 			return err
@@ -165,14 +165,14 @@ func (m *mySQL) begin(level string) error {
 	return m.exec("START TRANSACTION")
 }
 
-func (m *mySQL) createTable() error {
+func (m *mysqlDriver) createTable() error {
 	create := "CREATE TABLE IF NOT EXISTS " + m.table + " (k varbinary(255) PRIMARY KEY, v longblob NOT NULL)"
 	return cmp.Or(execOptional(m, "CREATE DATABASE IF NOT EXISTS "+m.database), m.exec(create))
 }
 
 // prepare enables autocommit. On MariaDB it also limits how long a transaction stays open after its client has
 // disappeared. If fresh is true, Galera reads wait for all earlier commits.
-func (m *mySQL) prepare(fresh bool) error {
+func (m *mysqlDriver) prepare(fresh bool) error {
 	err := cmp.Or(m.exec("SET autocommit = 1"), execOptional(m, "SET idle_transaction_timeout = 5"))
 	if err == nil && fresh {
 		return execOptional(m, "SET wsrep_sync_wait = 1")
@@ -182,7 +182,7 @@ func (m *mySQL) prepare(fresh bool) error {
 
 // showGlobal runs SHOW GLOBAL VARIABLES or SHOW GLOBAL STATUS for the given names. Unlike SELECT, SHOW works on a
 // Galera node without a quorum.
-func (m *mySQL) showGlobal(what, names string) (map[string]string, error) {
+func (m *mysqlDriver) showGlobal(what, names string) (map[string]string, error) {
 	rows, err := m.query("SHOW GLOBAL " + what + " WHERE Variable_name IN (" + names + ")")
 	values := map[string]string{}
 	for _, row := range rows {
@@ -193,7 +193,7 @@ func (m *mySQL) showGlobal(what, names string) (map[string]string, error) {
 
 func isOn(value string) bool { return value != "" && value != "OFF" && value != "0" }
 
-func (m *mySQL) role() (Role, error) {
+func (m *mysqlDriver) queryRole() (Role, error) {
 	variables, err := m.showGlobal("VARIABLES", "'read_only', 'wsrep_provider', 'wsrep_on'")
 	switch {
 	case err != nil || isOn(variables["read_only"]):
@@ -209,7 +209,7 @@ func (m *mySQL) role() (Role, error) {
 }
 
 // galeraRole returns the role of a Galera node. Member 0 is the leader, unless the scenario declares many leaders.
-func (m *mySQL) galeraRole() (Role, error) {
+func (m *mysqlDriver) galeraRole() (Role, error) {
 	status, err := m.showGlobal("STATUS", "'wsrep_ready', 'wsrep_cluster_status', 'wsrep_local_index'")
 	if err != nil {
 		return Role{}, err
@@ -224,7 +224,7 @@ func (m *mySQL) galeraRole() (Role, error) {
 
 // isReplicating reports whether the server applies another server's binary log. It returns false if the user lacks the
 // permission to check.
-func (m *mySQL) isReplicating() (bool, error) {
+func (m *mysqlDriver) isReplicating() (bool, error) {
 	rows, err := m.query("SHOW REPLICA STATUS")
 	if err != nil && m.classify(err) == classOther { // Older servers know only the older syntax.
 		rows, err = m.query("SHOW SLAVE STATUS")
@@ -237,12 +237,12 @@ func (m *mySQL) isReplicating() (bool, error) {
 
 // isDemoted reports whether the server has become read-only. It queries read_only explicitly, because that variable
 // does not stop an administrator's writes.
-func (m *mySQL) demoted() (bool, error) {
+func (m *mysqlDriver) isDemoted() (bool, error) {
 	rows, err := m.query("SELECT CONCAT(@@global.read_only) AS v")
 	return len(rows) > 0 && isOn(rows[0]["v"]), err
 }
 
-var mysqlClasses = map[uint16]errorClass{
+var mysqlErrorClasses = map[uint16]errorClass{
 	1213: classConflict, // a deadlock, or a failed certification in Galera
 	1020: classConflict, // the row has changed since the snapshot
 	3101: classConflict, // a failed certification in Group Replication
@@ -263,9 +263,9 @@ var mysqlClasses = map[uint16]errorClass{
 	1927: classUnavailable, // the connection was killed
 }
 
-func (*mySQL) classify(err error) errorClass {
+func (*mysqlDriver) classify(err error) errorClass {
 	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
-		if c, known := mysqlClasses[e.Number]; known {
+		if c, known := mysqlErrorClasses[e.Number]; known {
 			return c
 		}
 		// The SQL standard reserves these states for a transaction that was rolled back.
@@ -277,4 +277,4 @@ func (*mySQL) classify(err error) errorClass {
 	return classNoResponse
 }
 
-func (m *mySQL) release() { _ = m.conn.Close() } // Close fails harmlessly on a closed socket.
+func (m *mysqlDriver) release() { _ = m.conn.Close() } // Close fails harmlessly on a closed socket.

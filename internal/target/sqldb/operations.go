@@ -11,17 +11,17 @@ import (
 
 const commitStatement = "COMMIT"
 
-// A stage records how far an operation got before it ended.
-type stage int
+// A operationStage records how far an operation got before it ended.
+type operationStage int
 
 const (
-	stageUnsent     stage = iota // no read or write was sent
-	stageOpen                    // a transaction is open, and cannot commit without a COMMIT
-	stageCommitting              // COMMIT or an autocommit statement was sent
+	stageUnsent     operationStage = iota // no read or write was sent
+	stageOpen                             // a transaction is open, and cannot commit without a COMMIT
+	stageCommitting                       // COMMIT or an autocommit statement was sent
 )
 
 // execute runs an operation once. After an error, the caller must roll back or disconnect.
-func execute(d driver, req history.Request, level string) (rep history.Reply, at stage, err error) {
+func execute(d driver, req history.Request, level string) (rep history.Reply, at operationStage, err error) {
 	rep.Outcome = history.OK
 	switch {
 	case req.Kind == history.Get:

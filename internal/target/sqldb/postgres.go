@@ -16,7 +16,7 @@ import (
 
 // A postgresDriver is a connection to PostgreSQL. It uses only the simple query protocol, which every connection pooler
 // supports.
-type postgres struct {
+type postgresDriver struct {
 	conn    *pgconn.PgConn
 	warning error // a warning from the current statement that invalidates its acknowledgement
 }
@@ -30,7 +30,7 @@ func loginPostgres(c Config, a *access.Access, socket net.Conn) (driver, error) 
 	if err != nil {
 		return nil, fmt.Errorf("%w; unset the PG* environment variables", err)
 	}
-	p := new(postgres)
+	p := new(postgresDriver)
 	addr := socket.RemoteAddr().String()
 	tls, explain := a.ForDriver(socket)
 	config.TLSConfig = tls
@@ -43,13 +43,13 @@ func loginPostgres(c Config, a *access.Access, socket net.Conn) (driver, error) 
 	config.OnNotice = p.onNotice
 	p.conn, err = pgconn.ConnectConfig(context.Background(), config)
 	if err != nil {
-		return nil, postgresRefusal(a, addr, explain(err))
+		return nil, explainPostgresLoginError(a, addr, explain(err))
 	}
 	return p, nil
 }
 
-// postgresRefusal converts a login error to an error that includes a remedy, if one is known.
-func postgresRefusal(a *access.Access, addr string, err error) error {
+// explainPostgresLoginError converts a login error to an error that includes a remedy, if one is known.
+func explainPostgresLoginError(a *access.Access, addr string, err error) error {
 	e, answered := errors.AsType[*pgconn.PgError](err)
 	switch {
 	case strings.Contains(err.Error(), "server refused TLS"):
@@ -79,14 +79,14 @@ func postgresRefusal(a *access.Access, addr string, err error) error {
 
 // onNotice records the warning that a server sends when it stops waiting for a synchronous standby. It matches the
 // routine's name, because the message may be translated.
-func (p *postgres) onNotice(_ *pgconn.PgConn, n *pgconn.Notice) {
+func (p *postgresDriver) onNotice(_ *pgconn.PgConn, n *pgconn.Notice) {
 	if n.Routine == "SyncRepWaitForLSN" {
 		p.warning = (*pgconn.PgError)(n)
 	}
 }
 
 // queryValue runs a statement and returns the first column of its first row, or nil.
-func (p *postgres) queryValue(statement string) (*string, error) {
+func (p *postgresDriver) queryValue(statement string) (*string, error) {
 	p.warning = nil
 	results, err := p.conn.Exec(context.Background(), statement).ReadAll()
 	switch {
@@ -102,50 +102,50 @@ func (p *postgres) queryValue(statement string) (*string, error) {
 	return new(string(results[0].Rows[0][0])), nil
 }
 
-func (p *postgres) exec(statement string) error {
+func (p *postgresDriver) exec(statement string) error {
 	_, err := p.queryValue(statement)
 	return err
 }
 
-func (*postgres) quote(text string) string {
+func (*postgresDriver) quote(text string) string {
 	return "E'" + strings.ReplaceAll(strings.ReplaceAll(text, `\`, `\\`), "'", "''") + "'"
 }
 
-func (p *postgres) read(key, suffix string) (*string, error) {
-	return p.queryValue("SELECT v FROM " + table + " WHERE k = " + p.quote(key) + suffix)
+func (p *postgresDriver) read(key, suffix string) (*string, error) {
+	return p.queryValue("SELECT v FROM " + tableName + " WHERE k = " + p.quote(key) + suffix)
 }
 
-func (p *postgres) write(key, value string, appends bool) error {
+func (p *postgresDriver) write(key, value string, appends bool) error {
 	update := "excluded.v"
 	if appends {
-		update = table + ".v || excluded.v"
+		update = tableName + ".v || excluded.v"
 	}
 	return p.exec(fmt.Sprintf("INSERT INTO %s (k, v) VALUES (%s, %s) ON CONFLICT (k) DO UPDATE SET v = %s",
-		table, p.quote(key), p.quote(value), update))
+		tableName, p.quote(key), p.quote(value), update))
 }
 
-func (p *postgres) remove(key string) error {
-	return p.exec("DELETE FROM " + table + " WHERE k = " + p.quote(key))
+func (p *postgresDriver) remove(key string) error {
+	return p.exec("DELETE FROM " + tableName + " WHERE k = " + p.quote(key))
 }
 
-func (p *postgres) begin(level string) error {
+func (p *postgresDriver) begin(level string) error {
 	if level == "" {
 		return p.exec("BEGIN")
 	}
 	return p.exec("BEGIN ISOLATION LEVEL " + level)
 }
 
-func (p *postgres) createTable() error {
-	return p.exec("CREATE TABLE IF NOT EXISTS " + table + " (k text PRIMARY KEY, v text NOT NULL)")
+func (p *postgresDriver) createTable() error {
+	return p.exec("CREATE TABLE IF NOT EXISTS " + tableName + " (k text PRIMARY KEY, v text NOT NULL)")
 }
 
 // prepare limits how long a transaction stays open after its client has disappeared, because it keeps its locks until
 // then.
-func (p *postgres) prepare(bool) error {
+func (p *postgresDriver) prepare(bool) error {
 	return execOptional(p, "SET idle_in_transaction_session_timeout = '5s'")
 }
 
-func (p *postgres) role() (Role, error) {
+func (p *postgresDriver) queryRole() (Role, error) {
 	answer, err := p.queryValue("SELECT pg_is_in_recovery() OR current_setting('transaction_read_only') = 'on'")
 	if answer != nil && *answer == "f" {
 		return Role{Leads: true, Writable: true, Text: "writable"}, nil
@@ -153,9 +153,9 @@ func (p *postgres) role() (Role, error) {
 	return Role{Text: "in recovery or read-only"}, err
 }
 
-func (*postgres) demoted() (bool, error) { return false, nil }
+func (*postgresDriver) isDemoted() (bool, error) { return false, nil }
 
-var postgresClasses = map[string]errorClass{
+var postgresErrorClasses = map[string]errorClass{
 	"40001": classConflict,    // serialization_failure
 	"40P01": classConflict,    // deadlock_detected
 	"55P03": classLockTimeout, // lock_not_available
@@ -167,11 +167,11 @@ var postgresClasses = map[string]errorClass{
 	"57P03": classUnavailable, // cannot_connect_now
 }
 
-func (*postgres) classify(err error) errorClass {
+func (*postgresDriver) classify(err error) errorClass {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return cmp.Or(postgresClasses[e.Code], classOther)
+		return cmp.Or(postgresErrorClasses[e.Code], classOther)
 	}
 	return classNoResponse
 }
 
-func (p *postgres) release() { _ = p.conn.Close(context.Background()) } // Close fails harmlessly on a closed socket
+func (p *postgresDriver) release() { _ = p.conn.Close(context.Background()) } // Close fails harmlessly on a closed socket

@@ -44,7 +44,7 @@ func (p *Probe) Role(ctx context.Context, dial access.DialFunc, a *access.Access
 		}
 	}
 	stop := s.applyDeadline(ctx, deadline)
-	role, err = s.role()
+	role, err = s.queryRole()
 	if !stop() || err != nil {
 		s.close()
 		return role, err

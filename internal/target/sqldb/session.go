@@ -19,8 +19,8 @@ const (
 	MySQL    = "mysql"
 )
 
-// table is the name of the table that holds the registers of the kv workload and the lists of the txn workload.
-const table = "brownout"
+// tableName is the name of the table that holds the registers of the kv workload and the lists of the txn workload.
+const tableName = "brownout"
 
 // A Config describes how to connect to a database.
 type Config struct {
@@ -43,10 +43,10 @@ type driver interface {
 	createTable() error
 	// prepare sets up a client's session. If fresh is true, reads should see every earlier commit.
 	prepare(fresh bool) error
-	role() (Role, error)
+	queryRole() (Role, error)
 	// isDemoted reports whether the node has become read-only. A driver whose writes fail in that case need not check,
 	// and returns false.
-	demoted() (bool, error)
+	isDemoted() (bool, error)
 	classify(err error) errorClass
 	// release sends the protocol's quit message if the socket is open, and frees the driver's resources.
 	release()
@@ -79,8 +79,8 @@ var errTooManyConnections = errors.New("lower workload.load.clients, or raise th
 // A session is a driver with its socket.
 type session struct {
 	driver
-	socket  net.Conn
-	standby bool // whether the node was read-only at the last role query
+	socket    net.Conn
+	isStandby bool // whether the node was read-only at the last role query
 }
 
 // connect dials addr and logs in. The TCP handshake gets half of the remaining time, so that other nodes can still be
