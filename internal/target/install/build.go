@@ -35,7 +35,7 @@ func (r Recipe) Build(ctx context.Context, version string, progress io.Writer) (
 	if err != nil {
 		return Program{}, err
 	}
-	if err := mkdirAll(dir); err != nil {
+	if err := mkdirAllInheritingOwner(dir); err != nil {
 		return Program{}, err
 	}
 	// Build in the destination directory, so that the result can be renamed into place.
@@ -91,7 +91,7 @@ func (g goTool) run(ctx context.Context, args ...string) error {
 	}
 	if err != nil && containsAny(string(out), "requires go >=", "toolchain not available", "download go1") {
 		return fmt.Errorf("%w: %v, which is too old and did not switch to a newer Go (%s): %s",
-			errors.ErrUnsupported, g.toolchain, summarizeOutput(string(out)), goRemedy)
+			errors.ErrUnsupported, g.toolchain, summarizeOutput(string(out)), installGoHint)
 	}
 	if err != nil {
 		return &goError{summarizeOutput(string(out)), err}
@@ -109,7 +109,7 @@ func (e *goError) Error() string {
 	switch {
 	case e.output == "":
 		return e.err.Error()
-	case e.proxyUnreachable():
+	case e.isProxyUnreachable():
 		return "the module proxy cannot be reached: " + e.output
 	case containsAny(e.output, "unknown revision", "404 Not Found", "410 Gone", "403 Forbidden"):
 		return "the module proxy has no such version: " + e.output
@@ -121,17 +121,17 @@ func (e *goError) Unwrap() error { return e.err }
 
 // Is makes the error match [errors.ErrUnsupported] if the module proxy is unreachable.
 func (e *goError) Is(target error) bool {
-	return target == errors.ErrUnsupported && e.proxyUnreachable()
+	return target == errors.ErrUnsupported && e.isProxyUnreachable()
 }
 
-func (e *goError) proxyUnreachable() bool {
+func (e *goError) isProxyUnreachable() bool {
 	return containsAny(e.output, "dial tcp", "proxyconnect", "GOPROXY=off", "i/o timeout", "TLS handshake",
 		"connection reset")
 }
 
 // containsAny reports whether text contains any of the substrings.
-func containsAny(text string, signs ...string) bool {
-	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(text, sign) })
+func containsAny(text string, substrings ...string) bool {
+	return slices.ContainsFunc(substrings, func(substring string) bool { return strings.Contains(text, substring) })
 }
 
 // summarizeOutput returns up to 10 lines of the go command's output, joined into one. It omits progress messages, such

@@ -73,7 +73,7 @@ func Built(name string) (all []Program) {
 // Find returns the newest built program that matches version (a prefix such as 3.6, or "" for any), or else the
 // installed one. If there is none, the error matches [errors.ErrUnsupported] and names the build command.
 func (r Recipe) Find(version string) (path, found string, err error) {
-	if version == latest {
+	if version == latestKeyword {
 		version = ""
 	}
 	var others []string
@@ -119,7 +119,7 @@ func (r Recipe) queryVersion(path string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), versionQueryTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, "--version").CombinedOutput()
-	if v := versionInText.FindString(string(out)); v != "" {
+	if v := versionInTextPattern.FindString(string(out)); v != "" {
 		return v, nil
 	}
 	if err != nil {

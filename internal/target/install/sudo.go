@@ -37,11 +37,11 @@ func inheritOwner(path string) {
 
 // mkdirAllInheritingOwner is [os.MkdirAll] for an absolute path, with [inheritOwner] for each directory that it
 // creates.
-func mkdirAll(dir string) error {
+func mkdirAllInheritingOwner(dir string) error {
 	if _, err := os.Stat(dir); err == nil || dir == filepath.Dir(dir) {
 		return err
 	}
-	if err := mkdirAll(filepath.Dir(dir)); err != nil {
+	if err := mkdirAllInheritingOwner(filepath.Dir(dir)); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -115,12 +115,12 @@ func findGo(ctx context.Context, candidates, env []string) (toolchain, error) {
 		problem = "GO=" + name + " is not a command"
 	}
 	return toolchain{}, fmt.Errorf("%w: building a target needs Go %s or newer, but %s: %s",
-		errors.ErrUnsupported, strings.TrimPrefix(preferredGoVersion, "go"), problem, goRemedy)
+		errors.ErrUnsupported, strings.TrimPrefix(preferredGoVersion, "go"), problem, installGoHint)
 }
 
-const goRemedy = "unpack Go from https://go.dev/dl/ as /usr/local/go, or set GO=/path/to/bin/go"
+const installGoHint = "unpack Go from https://go.dev/dl/ as /usr/local/go, or set GO=/path/to/bin/go"
 
-var goVersionInText = regexp.MustCompile(`\bgo\d+\.\d+(\.\d+|(rc|beta)\d+)?`)
+var goVersionInTextPattern = regexp.MustCompile(`\bgo\d+\.\d+(\.\d+|(rc|beta)\d+)?`)
 
 // goVersion returns the version of a go command itself, not of a toolchain that it would switch to.
 func goVersion(ctx context.Context, path string, env []string) string {
@@ -129,5 +129,5 @@ func goVersion(ctx context.Context, path string, env []string) string {
 	cmd := exec.CommandContext(ctx, path, "version")
 	cmd.Env = slices.Concat(env, []string{"GOTOOLCHAIN=local"})
 	out, _ := cmd.Output() // A broken command prints no version.
-	return goVersionInText.FindString(string(out))
+	return goVersionInTextPattern.FindString(string(out))
 }

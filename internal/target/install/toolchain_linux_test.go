@@ -24,7 +24,7 @@ func fakeGo(t *testing.T, dir, version, script string) string {
 	return path
 }
 
-func TestFindGo(t *testing.T) {
+func TestFindGoChoosesANewEnoughToolchain(t *testing.T) {
 	t.Setenv("GO", "")
 	for _, tt := range []struct {
 		name     string
@@ -64,7 +64,7 @@ func TestPreferredGoVersionMatchesGoMod(t *testing.T) {
 	}
 }
 
-func TestGoCandidates(t *testing.T) {
+func TestGoCommandIsSearchedInPATHThenHomeUnlessGOIsSet(t *testing.T) {
 	home := t.TempDir()
 	sdk := fakeGo(t, filepath.Join(home, "sdk/go1.26.0/bin"), "go1.26.0", "")
 	t.Setenv("HOME", home)

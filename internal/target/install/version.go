@@ -11,16 +11,16 @@ import (
 // fullVersionPattern matches a complete version, such as 3.6.17 or 3.8.0-alpha.0.
 var fullVersionPattern = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
 
-// versionInText finds a version in a program's output.
-var versionInText = regexp.MustCompile(`\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?`)
+// versionInTextPattern finds a version in a program's output.
+var versionInTextPattern = regexp.MustCompile(`\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?`)
 
-// latest is the keyword for the newest known or installed version.
-const latest = "latest"
+// latestKeyword is the keyword for the newest known or installed version.
+const latestKeyword = "latest"
 
 // versionMatches reports whether version satisfies wanted. For example, "3.6" matches 3.6.17, and "" and "latest" match
 // every version.
 func versionMatches(wanted, version string) bool {
-	return wanted == "" || wanted == latest || version == wanted || strings.HasPrefix(version, wanted+".")
+	return wanted == "" || wanted == latestKeyword || version == wanted || strings.HasPrefix(version, wanted+".")
 }
 
 // newestMatching returns the newest of the versions that match wanted, or "" if there is none.
