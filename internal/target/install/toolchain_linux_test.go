@@ -32,13 +32,13 @@ func TestFindGoChoosesANewEnoughToolchain(t *testing.T) {
 		want     int    // index of the version that findGo must choose
 		wantErr  string // expected substring of the error
 	}{
-		{"the first that is new enough", []string{"go1.19.8", "go1.24.1", "go1.26.0", "go1.27.2"}, 2, ""},
-		{"a release candidate is older", []string{"go1.26rc1", "go1.100.0"}, 1, ""},
+		{"first version that is new enough", []string{"go1.19.8", "go1.24.1", "go1.26.0", "go1.27.2"}, 2, ""},
+		{"release candidate is older than its release", []string{"go1.26rc1", "go1.100.0"}, 1, ""},
 		{"a development version", []string{"broken", "devel go1.27-abcdef"}, 1, ""},
-		{"the newest that can switch", []string{"go1.21.0", "go1.24.1", "go1.19.8"}, 1, ""},
-		{"only an old one", []string{"go1.19.8"}, 0, "/go is go1.19.8"},
-		{"only a broken one", []string{"broken"}, 0, "/go is not a working Go"},
-		{"none", nil, 0, "needs Go 1.26.0 or newer, but there is none"},
+		{"newest version that can switch toolchains", []string{"go1.21.0", "go1.24.1", "go1.19.8"}, 1, ""},
+		{"only an old version", []string{"go1.19.8"}, 0, "/go is go1.19.8"},
+		{"only a broken command", []string{"broken"}, 0, "/go is not a working Go"},
+		{"no go command", nil, 0, "needs Go 1.26.0 or newer, but there is none"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var paths []string
