@@ -17,11 +17,11 @@ import (
 // acknowledges the delivery.
 type queueWorker struct {
 	Session
-	ledger      *Ledger
-	dequeueArgs payload.Pull
-	timeout     time.Duration
-	nackShare   float64 // share of deliveries that are held and then nacked
-	rng         *rand.Rand
+	ledger    *Ledger
+	pull      payload.Pull
+	timeout   time.Duration
+	nackShare float64 // share of deliveries that are held and then nacked
+	rng       *rand.Rand
 
 	heldBatches []heldBatch // batches that wait for their nack, oldest first
 	heldCount   int         // total number of messages in heldBatches
@@ -60,7 +60,7 @@ func newQueueActors(l plan.Load, runSeed uint64) (actors []Actor) {
 		all = slices.Compact(all)
 		actors = append(actors, func(ctx context.Context, s Session) {
 			w := &queueWorker{
-				Session: s, ledger: s.Ledger(), dequeueArgs: dequeuePayload(l), timeout: l.Timeout, nackShare: settings.Share("nack"),
+				Session: s, ledger: s.Ledger(), pull: dequeuePayload(l), timeout: l.Timeout, nackShare: settings.Share("nack"),
 				rng: seed.Stream(runSeed, "nack"+strconv.Itoa(i)),
 			}
 			w.crashAt = s.Now() + firstCrashDelay + time.Duration(i)*w.ackTimeout()
@@ -83,12 +83,12 @@ func assignedQueues(i, workers, queues int) (keys []string) {
 // consume takes messages from the given queues until the run reaches the [Draining] stage.
 func (w *queueWorker) consume(ctx context.Context, keys []string) {
 	if len(keys) > 1 { // an empty queue must not delay the others
-		w.dequeueArgs.WaitMS = 1
+		w.pull.WaitMS = 1
 	}
 	for w.Stage() != Draining && ctx.Err() == nil {
 		next := w.Now() + fetchInterval
 		for _, key := range keys {
-			if w.Stage() != Draining && w.consumeBatch(ctx, key) >= w.dequeueArgs.Max {
+			if w.Stage() != Draining && w.consumeBatch(ctx, key) >= w.pull.Max {
 				next = 0
 			}
 		}
@@ -110,8 +110,8 @@ func (w *queueWorker) crashIfDue(ctx context.Context) {
 
 // drain consumes each queue until it has no outstanding message, is proven empty, or has stalled.
 func (w *queueWorker) drain(ctx context.Context, keys []string) {
-	w.dequeueArgs.Drain = true
-	w.dequeueArgs.WaitMS = min(w.dequeueArgs.WaitMS, fetchInterval.Milliseconds())
+	w.pull.Drain = true
+	w.pull.WaitMS = min(w.pull.WaitMS, fetchInterval.Milliseconds())
 	w.timeout = max(w.timeout, 2*time.Second)
 	w.nackShare = 0
 	began := w.Now()
@@ -140,8 +140,8 @@ func (w *queueWorker) drain(ctx context.Context, keys []string) {
 // consumeBatch dequeues a batch, acknowledges or holds each message, and returns the number of messages.
 func (w *queueWorker) consumeBatch(ctx context.Context, key string) int {
 	w.nackDueBatches(ctx)
-	op, rep := w.do(ctx, history.Request{Kind: history.Dequeue, Key: key, Data: Encode(w.dequeueArgs)})
-	if w.dequeueArgs.Drain {
+	op, rep := w.do(ctx, history.Request{Kind: history.Dequeue, Key: key, Data: Encode(w.pull)})
+	if w.pull.Drain {
 		w.ledger.withQueue(key, func(a *queueState) { a.drain.Add(&op) })
 	}
 	if op.Outcome != history.OK {
@@ -163,7 +163,7 @@ func (w *queueWorker) consumeBatch(ctx context.Context, key string) int {
 	}
 	if acks != nil {
 		ack, _ := w.do(ctx, ackOrNackRequest(history.Ack, key, acks))
-		if ack.Outcome != history.Fail || w.dequeueArgs.Drain {
+		if ack.Outcome != history.Fail || w.pull.Drain {
 			w.ledger.markConsumed(key, acks, w.Now())
 		}
 	}
@@ -173,7 +173,7 @@ func (w *queueWorker) consumeBatch(ctx context.Context, key string) int {
 // nackDueBatches nacks the held messages that are due, or all of them during the drain. It also nacks early to keep
 // most of the client's prefetch capacity free.
 func (w *queueWorker) nackDueBatches(ctx context.Context) {
-	for len(w.heldBatches) > 0 && (w.dequeueArgs.Drain || w.heldBatches[0].nackAt <= w.Now() || w.heldCount > w.dequeueArgs.Max/4) {
+	for len(w.heldBatches) > 0 && (w.pull.Drain || w.heldBatches[0].nackAt <= w.Now() || w.heldCount > w.pull.Max/4) {
 		h := w.heldBatches[0]
 		w.heldBatches = w.heldBatches[1:]
 		w.heldCount -= len(h.items)
@@ -182,12 +182,12 @@ func (w *queueWorker) nackDueBatches(ctx context.Context) {
 }
 
 func (w *queueWorker) ackTimeout() time.Duration {
-	return time.Duration(w.dequeueArgs.AckTimeoutMS) * time.Millisecond
+	return time.Duration(w.pull.AckTimeoutMS) * time.Millisecond
 }
 
 func (w *queueWorker) do(ctx context.Context, req history.Request) (history.Op, history.Reply) {
 	op, rep := w.Send(ctx, req, w.timeout)
-	if w.dequeueArgs.Drain {
+	if w.pull.Drain {
 		op.Phase = history.Final
 	}
 	w.Record(&op)
