@@ -16,7 +16,7 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// A store adapts a client library to the string commands that this program uses.
+// A redisClient adapts a client library to the string commands that this program uses.
 type store interface {
 	set(ctx context.Context, key, value string) error
 	get(ctx context.Context, key string) (value string, found bool, err error)
@@ -80,7 +80,7 @@ func connect(library, mode string, addrs []string) (store, error) {
 	return goRedis{redis.NewClient(&redis.Options{Addr: addrs[0]})}, nil
 }
 
-// exercise runs every operation of s and checks the results, using keys on all shards.
+// checkCommands runs every operation of s and checks the results, using keys on all shards.
 func exercise(ctx context.Context, s store, prefix string) error {
 	keys := make([]string, 12)
 	for i := range keys {
