@@ -1,4 +1,5 @@
-// Package binfmt reads and writes the varints and length-prefixed bytes of entries, logs and peer messages.
+// Package binfmt reads and writes the varints and length-prefixed byte strings that make up kvserver's log entries and
+// peer messages.
 package binfmt
 
 import (
@@ -14,7 +15,7 @@ func AppendBytes[T []byte | string](b []byte, s T) []byte {
 // ErrShort reports a truncated entry.
 var ErrShort = errors.New("entry is truncated")
 
-// A Reader consumes values from Rest. After the first truncated value, Short is set and all values are empty.
+// A Reader consumes values from Rest. After the first truncated value, [Reader.Short] is set and all values are empty.
 type Reader struct {
 	Rest  []byte
 	Short bool
