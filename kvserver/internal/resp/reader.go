@@ -8,23 +8,24 @@ import (
 	"io"
 )
 
-// MaxValue is the size of the largest value that the server stores.
+// MaxValue is the size in bytes of the largest value that the server stores.
 const MaxValue = 8 << 20
 
 // These constants limit a request, so that a client cannot make the server allocate memory for data that it has not
 // sent. Redis has the same limits, some of them larger.
 const (
-	maxArgs = 1 << 20 // number of arguments of a command
-	// bytes of one argument; above MaxValue, so that an oversized value gets an error reply instead of a disconnect
+	maxArgs = 1 << 20 // maximum number of arguments of a command
+	// maxBulkBytes is the maximum size of one argument. It is above [MaxValue], so that an oversized value gets an
+	// error reply instead of a disconnect.
 	maxBulk    = 2 * MaxValue
-	MaxRequest = 4 * MaxValue // bytes of one command
-	maxLine    = 64 << 10     // bytes of an inline command, or of a line that announces a length
+	MaxRequest = 4 * MaxValue // maximum size of one command in bytes
+	maxLine    = 64 << 10     // maximum size of an inline command, or of a line that announces a length
 
 	minBufSize = 4 << 10         // initial size of a connection's read buffer
 	maxBufSize = 16 * minBufSize // size to which the read buffer grows if the client keeps filling it
 	minRead    = 512             // the read buffer counts as full when fewer bytes than this are free
-	maxSlots   = 1024            // most argument slots that are allocated in advance
-	noBulk     = -1              // value of Reader.bulkLen when the next line must announce a bulk string
+	maxSlots   = 1024            // maximum number of arguments for which space is allocated in advance
+	noBulk     = -1              // the value of Reader.bulkLen until the next argument's length has been read
 )
 
 // A protocolError reports malformed input from the client. The connection cannot be used afterwards.
@@ -46,10 +47,11 @@ type Reader struct {
 	pos      int    // offset of the first unparsed byte
 	scanned  int    // offset up to which the input has been searched for a newline
 	argsLeft int    // number of arguments still to be parsed; 0 between commands
-	bulkLen  int    // length of the next argument, or noBulk
+	bulkLen  int    // length of the next argument, or bulkLenUnknown
 	spans    []span // positions of the arguments parsed so far
 }
 
+// A span is the position of one argument in the input, from its first byte up to its end.
 type span struct{ from, to int }
 
 func NewReader(r io.Reader) *Reader { return &Reader{r: r, nextBufSize: minBufSize} }
@@ -225,6 +227,7 @@ func describeFirstByte(line []byte) string {
 	return fmt.Sprintf("'%c'", printable(line[0]))
 }
 
+// printableByte returns c, or '?' if c is not printable ASCII.
 func printable(c byte) byte {
 	if c < ' ' || c > '~' {
 		return '?'

@@ -18,7 +18,7 @@ type Writer struct {
 	Version3 bool // whether the client has requested protocol version 3 instead of version 2
 }
 
-// NewWriter returns a writer of protocol version 2.
+// NewWriter returns a Writer that starts in protocol version 2.
 func NewWriter(w io.Writer) *Writer { return &Writer{w: w} }
 
 // Flush sends the collected replies.
@@ -40,6 +40,7 @@ func (w *Writer) endLine() {
 	}
 }
 
+// writeHeader writes a line that consists of a type byte and a number.
 func (w *Writer) header(kind byte, n int64) {
 	w.buf = strconv.AppendInt(append(w.buf, kind), n, 10)
 	w.endLine()
@@ -64,8 +65,10 @@ func (w *Writer) Fail(s string) {
 	w.endLine()
 }
 
-// Null writes the reply for a missing value. NullArray writes the reply for a missing array.
-func (w *Writer) Null()      { w.writeNull('$') }
+// Null writes the reply for a missing value.
+func (w *Writer) Null() { w.writeNull('$') }
+
+// NullArray writes the reply for a missing array.
 func (w *Writer) NullArray() { w.writeNull('*') }
 
 func (w *Writer) writeNull(kind byte) {
@@ -77,7 +80,8 @@ func (w *Writer) writeNull(kind byte) {
 	w.endLine()
 }
 
-// Pairs begins a map of n keys, each followed by its value. Version 2 has no maps.
+// Pairs begins a map of n keys, each followed by its value. Protocol version 2 has no maps, so it gets an array of 2n
+// elements.
 func (w *Writer) Pairs(n int) {
 	if w.Version3 {
 		w.header('%', int64(n))
@@ -86,7 +90,7 @@ func (w *Writer) Pairs(n int) {
 	}
 }
 
-// Set begins an unordered list. Version 2 has arrays only.
+// Set begins an unordered set of n elements. Protocol version 2 has no sets, so it gets an array.
 func (w *Writer) Set(n int) {
 	if w.Version3 {
 		w.header('~', int64(n))
@@ -107,9 +111,16 @@ func (w *Writer) Text(s string) {
 	w.endLine()
 }
 
+// Number writes an integer reply.
 func (w *Writer) Number(n int64) { w.header(':', n) }
-func (w *Writer) Array(n int)    { w.header('*', int64(n)) }
-func (w *Writer) Bulk(s string)  { writeBulk(w, s) }
+
+// Array begins an array of n elements.
+func (w *Writer) Array(n int) { w.header('*', int64(n)) }
+
+// Bulk writes s as a bulk string, which is length-prefixed and may hold any bytes.
+func (w *Writer) Bulk(s string) { writeBulk(w, s) }
+
+// Bytes writes b as a bulk string.
 func (w *Writer) Bytes(b []byte) { writeBulk(w, b) }
 
 func writeBulk[T string | []byte](w *Writer, s T) {
