@@ -13,9 +13,9 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// These constants limit a Recorder. Between two drains it records the first requestsPerDrain requests, and at most as
-// many again that were slower than the 99th percentile of the previous interval. A few thousand records per second are
-// a sufficient sample, and cost little.
+// These constants limit a Recorder. In each flushInterval it records the first requestsPerFlush requests, and at most
+// as many again that were slower than the 99th percentile of the previous interval. A few thousand records per second
+// are a sufficient sample, and cost little.
 const (
 	drainInterval      = 50 * time.Millisecond
 	requestsPerDrain   = 200
@@ -37,8 +37,8 @@ type Recorder struct {
 	records         int64  // number of records in the file
 	oldRecords      int64  // number of records in the previous, rotated file
 	out             []byte // encoded records that have not been written yet
-	unwrittenOrLost uint64 // number of records that out either holds or reports as lost
-	pending         int64  // number of records that out holds
+	unwrittenOrLost uint64 // number of records that unwritten either holds or reports as lost
+	pending         int64  // number of records that unwritten holds
 	once            sync.Once
 	stop            chan struct{}
 	done            chan struct{}
@@ -49,15 +49,15 @@ type Recorder struct {
 	mu            sync.Mutex
 	buf           []Record
 	spare         []Record
-	quota         int // number of Request records that may still be recorded before the next drain
-	slowQuota     int // number of additional slow Request records that may still be recorded before the next drain
+	quota         int // number of Request records that may still be recorded before the next flush
+	slowQuota     int // number of additional slow Request records that may still be recorded before the next flush
 	slowThreshold int64
 	latencies     latencyHistogram
 	lost          uint64
 	failed        bool
 }
 
-// Open creates or appends to a file. The caller sets h.Node and h.Members.
+// Open returns a Recorder that creates the trace file at path, or appends to it. The caller sets h.Node and h.Members.
 func Open(path string, h Header) (*Recorder, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
@@ -173,8 +173,8 @@ func (r *Recorder) At(t time.Time) int64 {
 	return r.baseHostTime + int64(t.Sub(r.base))
 }
 
-// Wants reports whether the caller should record n Requests that took the given number of nanoseconds. slow is true if
-// they are kept only because they were slow, and so are not part of the random sample.
+// Wants reports whether the caller should record a batch of n requests that took the given number of nanoseconds. slow
+// is true if the requests are kept only because they were slow, and so are not part of the unbiased sample.
 func (r *Recorder) Wants(took int64, n int) (keep, slow bool) {
 	if r == nil {
 		return false, false
@@ -193,7 +193,7 @@ func (r *Recorder) Wants(took int64, n int) (keep, slow bool) {
 	return false, false
 }
 
-// Note buffers a record.
+// Note adds a copy of rec to the buffer. If the buffer is full, the record is counted as lost.
 func (r *Recorder) Note(rec *Record) {
 	if r == nil {
 		return
@@ -207,7 +207,7 @@ func (r *Recorder) Note(rec *Record) {
 	r.buf = append(r.buf, *rec)
 }
 
-// drain periodically writes the buffered records to the file, so that no request waits for a write.
+// flushLoop periodically writes the buffered records to the file, so that no request waits for a write.
 func (r *Recorder) drain() {
 	defer close(r.done)
 	tick := time.NewTicker(drainInterval)
@@ -233,8 +233,8 @@ func (r *Recorder) drain() {
 	}
 }
 
-// flush writes the records in r.spare and any data left from a failed write. It reports whether recording can continue.
-// A failed write does not stop recording, because a node that is out of memory may be able to write later.
+// flush writes the records in r.flushBuf and any data left from a failed write. It reports whether recording can
+// continue. A failed write does not stop recording, because a node that is out of memory may be able to write later.
 func (r *Recorder) flush(lost uint64) bool {
 	r.out = stagefile.AppendBlock(r.out, r.spare...)
 	if lost > 0 {

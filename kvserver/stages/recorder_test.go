@@ -82,7 +82,8 @@ func TestRecorderSamplesFirstAndSlowestRequests(t *testing.T) {
 	if kept, slow := ask(1e6, 3*requestsPerDrain); kept != requestsPerDrain || slow != 0 {
 		t.Errorf("%d kept, %d of them as slow", kept, slow)
 	}
-	ask(50e6, 2) // with the next line, more than the slowest 1% (6 of about 600) take 20 ms or longer
+	// Together with the next line, this makes more than 1% of the requests (7 of about 600) take 20 ms or longer.
+	ask(50e6, 2)
 	ask(20e6, 5)
 	r.quota, r.slowQuota, r.slowThreshold = requestsPerDrain, requestsPerDrain, r.latencies.takeSlowThreshold()
 	if r.slowThreshold > 20e6 || r.slowThreshold < 17e6 {
@@ -117,7 +118,7 @@ func TestRotationDropsOldestRecordsAndReportsThemLost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Close(); err != nil { // stop the drain goroutine, so that the test controls all writes
+	if err := r.Close(); err != nil { // stop the flush goroutine, so that the test controls all writes
 		t.Fatal(err)
 	}
 	if r.file, err = os.OpenFile(path, os.O_RDWR|os.O_TRUNC, 0); err != nil {

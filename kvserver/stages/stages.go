@@ -8,14 +8,14 @@ import (
 	f "brownout/kvserver/stages/stagefile"
 )
 
-// Types of the file format.
+// These are aliases of the trace file's types, which package stagefile documents.
 type (
 	Kind   = f.Kind
 	Record = f.Record
 	Header = f.Header
 )
 
-// Record kinds, stage indices and codes of the file format.
+// These are aliases of the trace file's record kinds, stage indices and codes, which package stagefile documents.
 const (
 	Request, Store, Send, Receive, Apply = f.Request, f.Store, f.Send, f.Receive, f.Apply
 	Lost, Through, Encode, Still, Term   = f.Lost, f.Through, f.Encode, f.Still, f.Term
@@ -32,11 +32,11 @@ const (
 	Slow, NoPeer, Size, Format                       = f.Slow, f.NoPeer, f.Size, f.Format
 )
 
-// Hash calls [f.Hash].
+// Hash identifies a command by its key and the value that it writes. See [f.Hash].
 func Hash[K, V []byte | string](key K, value V) uint64 { return f.Hash(key, value) }
 
-// Read calls [f.Read].
+// Read calls each for every record of a trace file. See [f.Read].
 func Read(r io.Reader, each func(*Header, *Record)) error { return f.Read(r, each) }
 
-// Old calls [f.Old].
+// Old returns the name of a trace file after it has been rotated. See [f.Old].
 func Old(path string) string { return f.Old(path) }

@@ -67,7 +67,7 @@ func (r *Recorder) watchStalls() error {
 	if err := setInterval(slowPollInterval); err != nil {
 		return err
 	}
-	// last is when the thread last ran. No stall is recorded before it, so that no period is recorded twice.
+	// last is when the thread last ran. No stall is recorded before that time, so that no period is recorded twice.
 	last := due
 	used := processCPUTime()
 	gc := gcPauses{}
@@ -117,9 +117,9 @@ func (r *Recorder) watchStalls() error {
 	return nil
 }
 
-// classifyStall splits the delay between due and now into Still records by cause. noCPU is how long the thread waited
-// for a CPU. lastExpiry is when the timer last expired before the thread read it. used is the CPU time that the process
-// used meanwhile, and gcPause returns the longest recent GC pause. All values are in nanoseconds.
+// classifyStall splits the delay between due and now into stall records (kind Still) by cause. noCPU is how long the
+// thread waited for a CPU. lastExpiry is when the timer last expired before the thread read it. used is the CPU time
+// that the process used meanwhile, and gcPause returns the longest recent GC pause. All values are in nanoseconds.
 func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64) (out []Record) {
 	add := func(code uint8, until int64) {
 		until = min(until, now)
@@ -141,7 +141,8 @@ func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64
 		switch left := now - due; {
 		case gcPause() >= left/2:
 			code = Collecting
-		case (stopped || left >= minStoppedStall) && used < left/4: // stopped after the timer's last expiration
+		case (stopped || left >= minStoppedStall) && used < left/4:
+			// the process was stopped after the timer's last expiration
 			code = Stopped
 		}
 		add(code, now)
@@ -160,8 +161,8 @@ func processCPUTime() int64 {
 	return t.Nano()
 }
 
-// runDelay returns how long a thread has waited for a CPU so far, in nanoseconds. That is the second field of its
-// schedstat file, fd. The read does not block, so a raw system call is safe.
+// readRunQueueDelay returns how long a thread has waited for a CPU so far, in nanoseconds. That is the second field of
+// its schedstat file, fd. The read does not block, so a raw system call is safe.
 func runDelay(fd int) (int64, error) {
 	var buf [80]byte
 	n, _, errno := unix.RawSyscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&buf)),
@@ -182,13 +183,14 @@ func runDelay(fd int) (int64, error) {
 	return ns, nil
 }
 
-// gcPauses tracks the runtime's histogram of garbage collection pauses.
+// A gcPauseTracker follows the runtime's histogram of garbage collection pauses.
 type gcPauses struct {
 	sample [1]metrics.Sample
 	counts []uint64
 }
 
-// longest returns a lower bound, in nanoseconds, for the longest pause that has ended since the previous call.
+// longestSinceLastCall returns a lower bound, in nanoseconds, for the longest pause that has ended since the previous
+// call.
 func (p *gcPauses) longest() int64 {
 	p.sample[0].Name = "/sched/pauses/total/gc:seconds"
 	metrics.Read(p.sample[:])

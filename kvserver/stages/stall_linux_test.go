@@ -20,7 +20,7 @@ func TestClassifyStall(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name                                string
-		now, noCPU, kernel, used, collected int64 // in ms; now and kernel count from the due time of 100 ms
+		now, noCPU, kernel, used, collected int64 // all in ms; now and lastExpiry count from the due time of 100 ms
 		want                                []Record
 	}{
 		{"a busy CPU", 7, 7, 6, 0, 0, []Record{stall(NoCPU, 100, 107)}},
