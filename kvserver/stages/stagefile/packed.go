@@ -7,12 +7,14 @@ import (
 	"math/bits"
 )
 
-// Packed is the version of a file that may have blocks of packed records, which take a quarter of the space.
+// Packed is the format name in the header of a trace file that may hold blocks of compressed ("packed") records, which
+// take a quarter of the space.
 const Packed = "brownout.stages/2"
 
-// A block consists of blockMark, the length of its records in 4 bytes, and the records. Each record has Kind, Code,
-// Peer and Group as bytes, and then varints: N, A, B, a mask of the times that are set, and those times. Each index and
-// time is stored as the difference from the previous one in the block. The A of a Request is a hash, and takes 8 bytes.
+// These constants describe a block of packed records. A block consists of blockMark, the length of its records in 4
+// bytes, and the records. Each record has Kind, Code, Peer and Group as bytes, and then varints: N, A, B, a mask of the
+// times that are set, and those times. Each index and time is stored as the difference from the previous one in the
+// block. The field A of a Request record is a hash, and takes 8 bytes.
 const (
 	blockMark       = 0xb2
 	blockHeaderSize = 5
@@ -61,7 +63,7 @@ func AppendBlock(b []byte, records ...Record) []byte {
 
 var errDamagedBlock = errors.New("damaged block")
 
-// An unpacker reads varints. Past the end of its input it returns zeros and sets short.
+// A varintReader reads varints. Past the end of its input it returns zeros and sets truncated.
 type unpacker struct {
 	b     []byte
 	i     int
@@ -86,7 +88,7 @@ func (u *unpacker) varint() int64 {
 	return int64(v>>1) ^ -int64(v&1)
 }
 
-// unpack decodes the records of a block into r, one at a time, and calls each after every record.
+// decodeBlock decodes the records of a block into r, one at a time, and calls each after every record.
 func unpack(block []byte, r *Record, each func()) error {
 	u := unpacker{b: block}
 	var index uint64

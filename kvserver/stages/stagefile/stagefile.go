@@ -19,46 +19,51 @@ import (
 // A Kind is a record's type, which determines the meaning of its fields.
 type Kind uint8
 
-// Kinds of record.
+// These are the kinds of trace record. A, B, N, Peer and Code below are fields of [Record].
 const (
-	// Request is a client command, recorded by the node that responded. A is its [Hash], B the index of its entry (0
-	// for reads), N its connection.
+	// A Request record describes a client command, and is written by the node that replied. Its field A is the
+	// command's [Hash], B is the index of its log entry (0 for reads), and N is the id of its connection.
 	Request Kind = 1 + iota
-	// Store is a write of the entries A to B, of N bytes, to a node's log.
+	// A Store record describes a write to a node's log. The write holds the entries with indexes A to B, and has N
+	// bytes.
 	Store
-	// Send is a message from the leader to the member Peer with the entries A to B.
+	// A Send record describes a message from the leader to the member Peer. The message holds the log entries with
+	// indexes A to B.
 	Send
-	// Receive is the arrival of a Send at the follower. Peer is the leader.
+	// A Receive record describes the arrival of the leader's message (see Send) at a follower. Peer is the leader.
 	Receive
-	// Apply is the application of the entries A to B to the state machine.
+	// An Apply record describes how the log entries with indexes A to B were applied to the state machine.
 	Apply
-	// Lost counts A records that were dropped because the buffer was full or the file was rotated.
+	// A Lost record reports, in its field A, how many records were dropped because the buffer was full or the file was
+	// rotated.
 	Lost
-	// Through is the leader's write-through of the entries A to B to the downstream cache.
+	// A Through record describes the leader's write-through to the downstream cache, for the log entries with indexes A
+	// to B.
 	Through
-	// Encode is the encoding of a batch of commands into one entry of N bytes. A and B both hold the entry's index.
+	// An Encode record describes the encoding of a batch of commands into one log entry of N bytes. A and B both hold
+	// the entry's index.
 	Encode
-	// Still is a stall: the node's threads were due to run and could not. Code is the reason.
+	// A Still record describes a stall, in which the node's threads were due to run and could not. Code is the cause.
 	Still
-	// Term marks the entries from A on as being of the Raft term B, until a later Term record.
+	// A Term record states that the log entries from index A on belong to the Raft term B, until a later Term record.
 	Term
 	kindLimit
 )
 
-// Stages of a Request, as indices of [Record.T].
+// These are the stages of a client command (a Request record), as indices of [Record.T].
 const (
 	Received = iota // the command's last byte was read from the socket
 	Parsed          // the command was parsed
-	Queued          // a write waits for the proposer, a read for the leadership check
-	Proposed        // a write was dequeued for encoding; a read passed the leadership check
-	Locking         // a read waits for the state's lock
-	Locked          // the read holds the lock
-	Answered        // the result is ready
-	Encoding        // its reply is being written
-	Sent            // the reply's bytes were given to the socket
+	Queued          // a write began to wait for the proposer, or a read for the leadership check
+	Proposed        // a write was dequeued for encoding, or a read passed the leadership check
+	Locking         // a read began to wait for the state machine's lock
+	Locked          // a read acquired the state machine's lock
+	Answered        // the command's result was ready
+	Encoding        // the encoding of the reply began
+	Sent            // the reply was written to the socket
 )
 
-// Stages of a Store.
+// These are the stages of a write to the log (a Store record), as indices of [Record.T].
 const (
 	StoreBegun   = iota
 	StoreCoded   // the entries are encoded, and the write begins
@@ -67,29 +72,29 @@ const (
 	StoreDone
 )
 
-// Stages of a Send.
+// These are the stages of a message from the leader (a Send record), as indices of [Record.T].
 const (
 	SendBegun = iota
 	SendDone  // the message was written to the socket
-	SendAcked // the acknowledgement was read
+	SendAcked // the follower's acknowledgement was read
 )
 
-// Stages of a Receive.
+// These are the stages of a message at the follower (a Receive record), as indices of [Record.T].
 const (
 	ReceiveBegun    = iota // the message's first byte was read
 	ReceiveDecoded         // the message was read and decoded
-	ReceiveAnswered        // the acknowledgement was given to the socket
+	ReceiveAnswered        // the acknowledgement was written to the socket
 )
 
-// Stages of an Apply.
+// These are the stages of applying log entries (an Apply record), as indices of [Record.T].
 const (
 	ApplyBegun  = iota
-	ApplyLocked // the state's lock is held
+	ApplyLocked // the state machine's lock was acquired
 	ApplyDone
 	ApplyDecoded // the entries are decoded; this happens between ApplyBegun and ApplyLocked
 )
 
-// Stages of an Encode.
+// These are the stages of encoding a log entry (an Encode record), as indices of [Record.T].
 const (
 	EncodeBegun = iota // the batch's commands were taken from the queue
 	EncodeDone
@@ -98,44 +103,45 @@ const (
 // Slow is set in the Code of a Request that was recorded beyond the sampling quota because it was slow.
 const Slow = 0x80
 
-// Stages of a Through.
+// These are the stages of a write to the downstream cache (a Through record), as indices of [Record.T].
 const (
 	ThroughBegun = iota // the write left the queue
-	ThroughDone         // the replies were read, or the write was abandoned
+	ThroughDone         // the cache's replies were read, or the last attempt failed
 )
 
-// Start and end of a Still (a stall), as indices of [Record.T].
+// These are the start and the end of a stall (a Still record), as indices of [Record.T].
 const (
 	StillFrom = iota
 	StillUntil
 )
 
-// Causes of a Still (a stall), as values of [Record.Code].
+// These are the causes of a stall (a Still record), as values of [Record.Code].
 const (
-	NoCPU      = 1 + iota // CPU contention, or the CPU quota was exhausted
-	Stopped               // stopped by a signal or a freezer
-	Collecting            // stop-the-world GC pause
+	NoCPU      = 1 + iota // the node waited for a CPU, because of contention or an exhausted quota
+	Stopped               // the process was stopped by a signal or the cgroup freezer
+	Collecting            // the process was in a stop-the-world GC pause
 	Busy                  // other goroutines occupied all of Go's processors
 )
 
 // NoPeer is the Peer of a record that involves no other member.
 const NoPeer = 0xff
 
-// A Record is one trace record. T holds monotonic host times in ns, and 0 for stages that were not passed.
+// A Record is one trace record. Its Kind determines the meaning of N, A and B. T holds the time of each stage on the
+// host's monotonic clock in ns, and 0 for stages that were not passed.
 type Record struct {
 	Kind  Kind
-	Code  uint8 // for a Request: kvserver's command code, possibly with [Slow]
-	Peer  uint8 // index into the header's Members
+	Code  uint8 // for a Request, kvserver's command kind, possibly with [Slow]; for a stall, its cause
+	Peer  uint8 // the other node, as an index into [Header.Members], or [NoPeer]
 	Group uint8 // the Raft group to which the entry indexes belong
 	N     uint32
 	A, B  uint64
 	T     [9]int64
 }
 
-// Size is the length of an encoded record.
+// Size is the length in bytes of a record in the fixed-size encoding.
 const Size = 8 + 16 + 9*8
 
-// Append appends the encoded record.
+// Append appends the record to b in the fixed-size encoding.
 func (r *Record) Append(b []byte) []byte {
 	b = append(b, byte(r.Kind), r.Code, r.Peer, r.Group)
 	b = binary.LittleEndian.AppendUint32(b, r.N)
@@ -163,8 +169,8 @@ func (r *Record) decode(b []byte) error {
 	return nil
 }
 
-// Hash identifies a command by its key and the value that it writes ("" if none). Values in a history are unique, so it
-// distinguishes all writes.
+// Hash identifies a command by its key and the value that it writes ("" if none). A workload writes each value only
+// once, so the hash distinguishes all writes.
 func Hash[K, V []byte | string](key K, value V) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(key))
@@ -175,14 +181,14 @@ func Hash[K, V []byte | string](key K, value V) uint64 {
 
 // A Header is the first line of a file of records.
 type Header struct {
-	Format  string   `json:"format"` // [Format] or [Packed]
+	Format  string   `json:"format"` // the file's format version: [Format] or [Packed]
 	Node    string   `json:"node"`
 	Members []string `json:"members"`
 	// Offset is the time namespace's offset from the host's monotonic clock in ns. Records already have host times.
 	Offset int64 `json:"offset_ns"`
 }
 
-// Format is the version of a file that has only records of fixed size.
+// Format is the format name in the header of a trace file that holds only fixed-size records.
 const Format = "brownout.stages/1"
 
 // Read calls each for every record of a file. A truncated last record, as a killed node leaves it, is not an error. A
