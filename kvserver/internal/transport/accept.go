@@ -33,7 +33,7 @@ func Accept(ctx context.Context, ln net.Listener) (net.Conn, error) {
 	}
 }
 
-// A RetryListener is a listener that uses [Accept].
+// A RetryListener is a listener that retries after transient errors (see [Accept]) until Ctx ends.
 type RetryListener struct {
 	net.Listener
 	Ctx context.Context

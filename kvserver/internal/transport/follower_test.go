@@ -63,7 +63,7 @@ func rpcHeaderFrom(id string, p peer) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(p.addr)}
 }
 
-// append sends the follower the entries after index prev, as leader id. If prev is 0, it sends a heartbeat.
+// sendAppendEntries sends the follower the entries after index prev, as leader id. If prev is 0, it sends a heartbeat.
 func (f follower) append(
 	id string, p peer, term, prev, prevTerm uint64, logs ...*raft.Log,
 ) (resp raft.AppendEntriesResponse) {
@@ -122,7 +122,8 @@ func TestStaleHeartbeatDuringTermWriteDoesNotLowerTerm(t *testing.T) {
 		for i, n := range nodes {
 			all.Go(func() { n.append("a", a[i], newer, 1, 1) })
 			all.Go(func() {
-				time.Sleep(time.Duration(round) * fsync / 8) // each round hits a different point of the write
+				// each round sends the heartbeat at a different moment of the write
+				time.Sleep(time.Duration(round) * fsync / 8)
 				n.append("b", b[i], older, 0, 0)
 			})
 		}

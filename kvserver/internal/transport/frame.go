@@ -60,8 +60,8 @@ func newRequest(kind byte) any {
 	return nil
 }
 
-// A coder encodes or decodes a message by visiting its fields, so that one list of fields serves both directions.
-// Encoding does not modify the message, which may be shared. Decoded byte slices alias the frame.
+// A messageCoder encodes or decodes a message by visiting its fields, so that one list of fields serves both
+// directions. Encoding does not modify the message, which may be shared. Decoded byte slices alias the frame.
 type coder struct {
 	w       []byte
 	r       binfmt.Reader

@@ -10,15 +10,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A HandOverRequest is Raft's TimeoutNow, limited to one term.
+// A HandOverRequest asks a follower to start an election at once. It is like Raft's TimeoutNow message, but valid for
+// one term only.
 //
 // Nodes vote at once for a candidate that got a TimeoutNow, regardless of leases. The sender has given up its own
 // lease, but a delayed message could depose a later leader that has not. So the receiver ignores the request once a
 // later leader has reached it, and it asks for such votes only in the term that follows the sender's.
 type HandOverRequest struct {
 	raft.RPCHeader
-	Term  uint64        // the sender leads this term
-	Pause time.Duration // the receiver should not hand over for this long; see [Mux.PausedUntil]
+	Term  uint64        // the term in which the sender is the leader
+	Pause time.Duration // how long the receiver should refrain from handing over; see [Mux.PausedUntil]
 }
 
 var (
@@ -28,7 +29,8 @@ var (
 
 // handOverState is one group's state for leadership handovers.
 type handOverState struct {
-	// held while a handover waits for the main loop, so that no later leader's message overtakes it
+	// mu is held while a handover waits for Raft's main loop, so that no message of a later leader overtakes the
+	// handover.
 	mu                sync.Mutex
 	highestLeaderTerm atomic.Uint64 // highest term seen in any leader's message
 	acceptedTerm      atomic.Uint64 // term of the last accepted handover; 0 after a plain TimeoutNow
@@ -40,10 +42,12 @@ func (l *Group) HandOver(addr raft.ServerAddress, req *HandOverRequest) error {
 	return l.lane(addr, urgentLane).call(l.group, kindHandOver, req, &raft.TimeoutNowResponse{})
 }
 
-// Mute stops the entries and heartbeats of term. It works while Raft's main loop is blocked on the disk.
+// Mute makes the transport stop sending this node's entries and heartbeats of term. It works even while Raft's main
+// loop is blocked on the disk.
 func (l *Group) Mute(term uint64) { l.handOver.mutedTerm.Store(term) }
 
-// PausedUntil returns the end of the pause that the last accepted handover requested.
+// PausedUntil returns the time before which this node should not hand over its leadership, as the last accepted
+// [HandOverRequest] requested. It returns the zero time if no pause was requested.
 func (l *Mux) PausedUntil() time.Time {
 	if t := l.pausedUntil.Load(); t != nil {
 		return *t
@@ -63,7 +67,8 @@ func (h *handOverState) observeLeaderTerm(term uint64) {
 	}
 }
 
-// checkVote refuses a forced election in any term but the one after the handover's.
+// checkVote returns an error if req is a vote request for a leadership transfer, and its term does not directly follow
+// the term of the accepted handover.
 func (h *handOverState) checkVote(req *raft.RequestVoteRequest) error {
 	if handOverTerm := h.acceptedTerm.Load(); req.LeadershipTransfer && handOverTerm != 0 &&
 		req.Term != handOverTerm+1 {

@@ -10,7 +10,7 @@ import (
 // A Probe is a measurement that a node takes before it answers a [HealthRequest].
 type Probe uint8
 
-// Kinds of [Probe].
+// These are the kinds of [Probe]: none, the fsync latency, the round-trip time to a quorum, and the available CPU time.
 const (
 	NoProbe Probe = iota
 	ProbeDisk
@@ -25,11 +25,11 @@ type HealthRequest struct {
 
 // Health is a node's report of its own disk, network and CPU performance.
 type Health struct {
-	Appends    uint64        // completed log appends of all shards
+	Appends    uint64        // number of completed log appends in all shards
 	AppendTime time.Duration // total latency of the completed appends
 	Appending  time.Duration // age of the oldest append in progress
-	Probed     time.Duration // result of the probe: fsync latency, round trip to a quorum, or CPU time per second
-	Took       time.Duration // time between request and reply
+	Probed     time.Duration // the probe's result: fsync latency, round-trip time to a quorum, or CPU time per second
+	Took       time.Duration // how long the node took to produce this report
 	HandedOver time.Duration // time since the node last gave up leadership because it was degraded; 0 if it never has
 	Shards     []ShardHealth
 }
@@ -43,7 +43,7 @@ type ShardHealth struct {
 // ServeHealth sets the function that answers health requests.
 func (l *Mux) ServeHealth(report func(Probe) Health) { l.health.Store(&report) }
 
-// Health asks a peer for its report.
+// Health requests a peer's health report, for which the peer runs the probe p.
 func (l *Mux) Health(addr raft.ServerAddress, p Probe) (h Health, err error) {
 	err = l.lane(addr, urgentLane).call(0, kindHealth, &HealthRequest{p}, &h)
 	if err == nil && len(h.Shards) != len(l.Groups) {

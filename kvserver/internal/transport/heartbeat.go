@@ -61,12 +61,13 @@ func (b *heartbeatFastPath) replyIfUnchanged(a *raft.AppendEntriesRequest) *raft
 	}
 }
 
-// BeginsLease reports whether a response came from the follower's main loop, so that it may start a lease.
+// BeginsLease reports whether a response is a success from the follower's main loop. Only such a response may start a
+// read lease.
 func BeginsLease(resp *raft.AppendEntriesResponse) bool { return resp.Success && !resp.NoRetryBackoff }
 
-// withholdLease marks a successful reply of a node that is not a follower, so that the reply starts no lease. After a
-// handover, the library's candidate accepts messages from a leader of its term and still continues its election
-// (raft@v1.8.0 raft.go:1480).
+// withholdLease marks a successful reply of a node that is not a follower, so that the reply does not start a read
+// lease for the leader. After a handover, the Raft library's candidate accepts messages from a leader of its term and
+// still continues its election (raft@v1.8.0 raft.go:1480).
 func (l *Group) withholdLease(m any) {
 	resp, ok := m.(*raft.AppendEntriesResponse)
 	if r := l.fastPath.raft.Load(); ok && resp.Success && r != nil && r.State() != raft.Follower {

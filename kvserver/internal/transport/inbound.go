@@ -37,10 +37,10 @@ func (l *Mux) serve() {
 	}
 }
 
-// An inbound is a connection that a peer has dialed. A group's requests are passed to Raft in arrival order, each after
-// the previous one has been answered, because entries depend on their predecessors. Control requests such as votes are
-// handled concurrently, so that a main loop that is blocked on its disk does not delay the heartbeats on the same
-// connection.
+// An inboundConn is a connection that a peer has dialed. A group's requests are passed to Raft in arrival order, each
+// after the previous one has been answered, because entries depend on their predecessors. Control requests such as
+// votes are handled concurrently, so that a main loop that is blocked on its disk does not delay the heartbeats on the
+// same connection.
 //
 // With several groups, each group has its own goroutine, so that no group waits for another group's disk. A single
 // group is served by the goroutine that reads the connection.
@@ -49,7 +49,8 @@ type inbound struct {
 	r    *bufio.Reader
 	conn net.Conn
 	wg   sync.WaitGroup
-	// one queue per group, created on its first request; the slice is nil if there is only one group
+	// queues holds one queue per Raft group, created on the group's first request. The slice is nil if there is only
+	// one group.
 	queues []chan queuedAppend
 
 	mu  sync.Mutex

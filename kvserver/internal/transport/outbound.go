@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A lane is an outbound connection to a peer that is dialed on demand. Each peer has two lanes, so that short, urgent
-// messages do not wait behind log entries. All groups share the lanes.
+// A peerClient sends requests to a peer over a connection that it dials on demand. There are two clients for each peer,
+// so that short, urgent messages do not wait behind log entries. All Raft groups share the clients.
 type lane struct {
 	mux  *Mux
 	addr string
@@ -21,15 +21,15 @@ type lane struct {
 	lastID uint32
 }
 
-// An outbound is the current connection of a lane. Senders never block on the network: a goroutine writes whatever the
-// kernel does not accept immediately.
+// An outboundConn is the current connection of a peerClient. Senders never block on the network: a goroutine writes
+// whatever the kernel does not accept immediately.
 type outbound struct {
 	net.Conn
 	tryWrite func([]byte) (int, error) // writes as much as possible without blocking
 	pending  map[uint32]*pendingCall
 	out      []byte
 	spare    []byte
-	draining bool // whether drain is running; if so, it writes whatever is appended to out
+	draining bool // whether writeBacklog is running; if so, it writes whatever is appended to out
 }
 
 // A pendingCall is a request that waits for its reply.
@@ -56,7 +56,7 @@ func (n *lane) send(group uint8, kind byte, req any, x *pendingCall) error {
 	}
 	written, err := c.tryWrite(c.out)
 	if err != nil {
-		c.Close() // receive then fails, and drop calls x.done
+		c.Close() // closing makes readReplies fail, and dropConn then calls x.done
 		return nil
 	}
 	c.out = c.out[:copy(c.out, c.out[written:])]
@@ -75,7 +75,7 @@ func (c *outbound) trim() {
 	}
 }
 
-// drain writes c.out to the connection, blocking as needed, until c.out is empty.
+// writeBacklog writes c.out to the connection, blocking as needed, until c.out is empty.
 func (n *lane) drain(c *outbound) {
 	for {
 		n.mu.Lock()
@@ -101,7 +101,7 @@ func (n *lane) drain(c *outbound) {
 	}
 }
 
-// dial connects the lane, unless it is already connected.
+// dial connects the client, unless it is already connected.
 func (n *lane) dial() error {
 	n.dialMu.Lock()
 	defer n.dialMu.Unlock()
@@ -156,7 +156,7 @@ func (n *lane) receive(c *outbound) error {
 	}
 }
 
-// drop closes c, removes it from the lane and fails its pending calls with err.
+// dropConn closes c, removes it from the client and fails its pending calls with err.
 func (n *lane) drop(c *outbound, err error) {
 	n.mux.closeConn(c.Conn)
 	n.mu.Lock()

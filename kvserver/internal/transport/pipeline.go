@@ -44,12 +44,13 @@ type pipeline struct {
 	slotFree      sync.Cond
 	err           error
 	inflight      int
-	awaited       []*appendFuture // the futures that the library waits for, in the order of its calls
+	awaited       []*appendFuture // the futures that the Raft library waits for, in the order of its calls
 	header        raft.RPCHeader
-	term          uint64          // term of the library's latest request; 0 before the first
-	lastSentIndex uint64          // index of the last entry sent
-	lastSentTerm  uint64          // term of the last entry sent
-	sentAhead     []*appendFuture // requests that were sent ahead and that the library has not yet asked for
+	term          uint64 // term of the library's latest request; 0 before the first
+	lastSentIndex uint64 // index of the last entry sent
+	lastSentTerm  uint64 // term of the last entry sent
+	// requests sent before the leader's own write, which the library has not yet asked to send
+	sentAhead []*appendFuture
 }
 
 // An appendFuture is one request of a pipeline.
@@ -142,10 +143,10 @@ func (p *pipeline) AppendEntries(
 	return f, nil
 }
 
-// claimSentAhead returns the request sent ahead whose reply also answers req, or nil if there is none. One request of
-// the library may cover several that were sent ahead; a follower that has accepted the last of them has all earlier
-// ones too. If the requests sent ahead do not match req, they are forgotten, and the follower skips the entries that it
-// receives twice.
+// claimSentAhead looks for a request that sendAhead has already sent and whose reply also answers req. It returns nil
+// if there is none. One request of the Raft library may cover several that were sent ahead, since a follower that has
+// accepted the last of them has all earlier ones too. If the requests sent ahead do not match req, they are forgotten,
+// and the follower skips the entries that it receives twice.
 func (p *pipeline) claimSentAhead(req *raft.AppendEntriesRequest) *appendFuture {
 	n := len(req.Entries)
 	if n == 0 || len(p.sentAhead) == 0 {
@@ -208,7 +209,7 @@ func (f *appendFuture) finish(err error) {
 	p.slotFree.Signal()
 }
 
-// deliver hands finished requests to the library, in the order of its calls. The caller holds mu.
+// deliverFinished passes finished requests to the Raft library, in the order of its calls. The caller holds mu.
 func (p *pipeline) deliver() {
 	n := 0
 	for n < len(p.awaited) && p.awaited[n].finished {
@@ -225,8 +226,8 @@ func (p *pipeline) deliver() {
 	p.awaited = p.awaited[:rest]
 }
 
-// sendAhead sends entries before the library asks for them. It does nothing unless the pipeline is healthy and has
-// capacity, the term is unchanged, and the follower has been sent all earlier entries.
+// sendAhead sends entries before the Raft library asks to send them. It does nothing unless the pipeline is healthy and
+// has capacity, the term is unchanged, and the follower has been sent all earlier entries.
 func (p *pipeline) sendAhead(logs []*raft.Log, commit uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

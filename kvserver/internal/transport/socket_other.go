@@ -14,7 +14,7 @@ func withTCPUserTimeout(time.Duration) func(context.Context, string, string, sys
 	return nil
 }
 
-// nonblockingWriter returns a function that writes nothing, so that lane.drain does all writes.
+// nonblockingWriter returns a function that writes nothing, so that peerClient.writeBacklog does all writes.
 func nonblockingWriter(net.Conn) func([]byte) (int, error) {
 	return func([]byte) (int, error) { return 0, nil }
 }

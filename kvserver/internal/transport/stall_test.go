@@ -58,7 +58,7 @@ func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress)
 	var nodes [2]*raft.Raft
 	var logs [2]*blockingLogStore
 	var members raft.Configuration
-	// the only voter commits without the follower
+	// The follower is a non-voter, so the leader commits without it.
 	for i, suffrage := range []raft.ServerSuffrage{raft.Voter, raft.Nonvoter} {
 		c := raft.DefaultConfig()
 		c.LocalID, c.LogOutput = raft.ServerID(fmt.Sprint(i)), io.Discard

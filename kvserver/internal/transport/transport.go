@@ -19,8 +19,8 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A Mux multiplexes a node's Raft groups over shared connections to its peers. See [lane] for outbound messages,
-// [inbound] for incoming ones, [pipeline] for a leader's entries, and peerMagic for the encoding.
+// A Mux multiplexes a node's Raft groups over shared connections to its peers. See [peerClient] for outbound messages,
+// [inboundConn] for incoming ones, [pipeline] for a leader's entries, and peerMagic for the encoding.
 //
 // A connection is closed if its bytes stay unacknowledged for Config.PeerTimeout, so that nodes do not wait for TCP's
 // exponential backoff after a partition. A slow link still acknowledges bytes and is not affected.
@@ -30,13 +30,13 @@ type Mux struct {
 	log         hclog.Logger
 	rpcTimeout  time.Duration
 	peerTimeout time.Duration
-	Groups      []*Group // indexed by shard
+	Groups      []*Group // the transport of each Raft group, indexed by shard
 
 	recorder *stages.Recorder
-	members  map[string]uint8 // maps a node's address to its index in the trace header
+	members  map[string]uint8 // maps a node's address to its index in the trace file's list of members
 
 	health      atomic.Pointer[func(Probe) Health]
-	pausedUntil atomic.Pointer[time.Time] // see PausedUntil
+	pausedUntil atomic.Pointer[time.Time] // no handover should start before this time; nil if no pause was requested
 
 	ctx    context.Context // canceled when the Mux shuts down
 	cancel context.CancelFunc
@@ -47,23 +47,25 @@ type Mux struct {
 	lanes map[raft.ServerAddress]*[2]*lane
 }
 
-// A Group is the [raft.Transport] of one group.
+// A Group is the [raft.Transport] of one Raft group.
 type Group struct {
 	*Mux
 	group       uint8
 	rpcCh       chan raft.RPC
 	fastPath    *heartbeatFastPath
 	embargo     *voteEmbargo // nil if leases are not in use
-	acceptStale bool         // see Config.AcceptStale
+	acceptStale bool         // enables the planted bug that accepts entries from an earlier term
 	handOver    handOverState
 
-	numSentAhead, numClaimed atomic.Uint64 // number of requests sent ahead, and how many of those Raft later asked for
+	// These count the requests that SendAhead has sent, and those of them that Raft later asked to send.
+	numSentAhead, numClaimed atomic.Uint64
 
 	pipelinesMu sync.Mutex
 	pipelines   map[*pipeline]struct{}
 }
 
-// These constants index the two lanes to a peer: one for heartbeats and control requests, and one for log entries.
+// These constants index the two peerClients of a peer: one for heartbeats and control requests, and one for log
+// entries.
 const (
 	urgentLane = iota
 	entriesLane
@@ -72,13 +74,13 @@ const (
 // Config holds the settings of a [Mux].
 type Config struct {
 	Addr        string   // listen address, also advertised to peers
-	Members     []string // addresses of all nodes, in the order of the trace header
+	Members     []string // addresses of all nodes, in the order of the trace file's list of members
 	Groups      int
 	RPCTimeout  time.Duration
 	PeerTimeout time.Duration // TCP_USER_TIMEOUT of outbound connections
 	Heartbeat   time.Duration // Raft's heartbeat timeout
 	Lease       time.Duration // length of a read lease; 0 without lease reads
-	AcceptStale bool          // planted bug: accept entries from the leader of an earlier term
+	AcceptStale bool          // for a planted bug: accept entries from the leader of an earlier term
 }
 
 // Listen starts accepting connections from peers.
@@ -199,7 +201,8 @@ func (l *Mux) expireRequests() {
 	}
 }
 
-// AddressSeparator ends the part of a Raft address that the transport uses.
+// AddressSeparator separates the host:port at the start of a Raft server address from further text, which the transport
+// ignores.
 const AddressSeparator = " "
 
 func hostPort(addr raft.ServerAddress) raft.ServerAddress {
@@ -207,7 +210,8 @@ func hostPort(addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(host)
 }
 
-// memberIndex returns a node's index in the trace header, or stages.NoPeer for a node that was added later.
+// memberIndex returns a node's index in the trace file's list of members, or stages.NoPeer for a node that was added
+// later.
 func (l *Mux) memberIndex(addr raft.ServerAddress) uint8 {
 	if i, ok := l.members[string(hostPort(addr))]; ok {
 		return i
@@ -259,7 +263,7 @@ func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 	rec := l.newSendRecord(string(addr), req)
 	err := l.lane(addr, which).call(l.group, kindAppend, req, resp)
 	if err == nil {
-		// call does not report when the request was written, so the write counts as network time.
+		// The method call does not report when the request was written, so the write counts as network time.
 		rec.T[stages.SendDone] = rec.T[stages.SendBegun]
 		rec.T[stages.SendAcked] = l.recorder.Now()
 		l.recorder.Note(&rec)
@@ -299,7 +303,7 @@ func (l *Group) SendAhead(logs []*raft.Log, commit uint64) {
 	}
 }
 
-// SentAhead returns how many messages were sent ahead, and how many of those Raft requested later.
+// SentAhead returns how many messages SendAhead has sent, and how many of those Raft later asked to send.
 func (l *Group) SentAhead() (sent, claimed uint64) { return l.numSentAhead.Load(), l.numClaimed.Load() }
 
 // RequestVote implements [raft.Transport].

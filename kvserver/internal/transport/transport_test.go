@@ -105,7 +105,7 @@ func FuzzReadFrame(f *testing.F) {
 	})
 }
 
-// A peer is one group's transport, whose incoming requests the test answers in place of Raft.
+// A testPeer is one group's transport, whose incoming requests the test answers in place of Raft.
 type peer struct {
 	*Group
 	addr raft.ServerAddress
@@ -120,7 +120,7 @@ func newPeer(t *testing.T, timeout time.Duration) peer {
 	})[0]
 }
 
-// newPeers starts a Mux and returns one peer for each of its groups.
+// newTestPeers starts a Mux and returns one testPeer for each of its groups.
 func newPeers(t *testing.T, tune func(*Config)) (groups []peer) {
 	t.Helper()
 	c := Config{Addr: "127.0.0.1:0", Groups: 1, RPCTimeout: testTimeout, PeerTimeout: testTimeout, Heartbeat: time.Second}
@@ -231,8 +231,8 @@ func TestLargeSendsDoNotBlockWhenPeerDoesNotRead(t *testing.T) {
 	}
 }
 
-// TestSendAhead checks that entries that are sent ahead are sent only once, and that Raft gets their reply when it asks
-// to send them.
+// TestEntriesSentBeforeLeaderWriteAreNotSentAgain checks that entries that SendAhead sends are sent only once, and that
+// Raft gets their reply when it asks to send them.
 func TestSendAhead(t *testing.T) {
 	a, b := newPeer(t, 0), newPeer(t, 0)
 	pl, err := a.AppendEntriesPipeline("b", b.addr)
@@ -278,10 +278,10 @@ func TestSendAhead(t *testing.T) {
 	}
 	empty := ask(makeAppendRequest(2, 4, 1))
 	b.answer(t, successReply, nil)
-	ready(empty) // delivered first, although the request sent ahead was answered earlier
+	ready(empty) // this reply is delivered first, although the request sent ahead was answered earlier
 	claimed := ask(makeAppendRequest(2, 4, 1, makeEntries(2, 5, 6)...))
 	ready(claimed)
-	// One request of Raft may cover two that were sent ahead.
+	// One request from Raft may cover two requests that were sent ahead.
 	a.SendAhead(makeEntries(2, 7), 6)
 	a.SendAhead(makeEntries(2, 8), 6)
 	both := ask(makeAppendRequest(2, 6, 2, makeEntries(2, 7, 8)...))

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A voteEmbargo keeps a restarted node from voting while a leader may still hold a lease.
+// A restartVoteGuard keeps a restarted node from voting while a leader may still hold a lease.
 //
 // A follower that accepts a leader's message guarantees not to vote for another node until the resulting lease expires.
 // A new process does not know which guarantees its predecessor gave, so it refuses to vote for the length of one lease.
@@ -16,7 +16,7 @@ type voteEmbargo struct {
 	firstStartKnown chan struct{} // closed by SetFirstStart, once it is known whether the node has run before
 }
 
-// newVoteEmbargo returns an embargo that lasts one lease, or nil if leases are not in use.
+// newRestartVoteGuard returns a guard that refuses votes for the length of one lease, or nil if leases are not in use.
 func newVoteEmbargo(c Config) *voteEmbargo {
 	if c.Lease == 0 {
 		return nil
@@ -34,8 +34,8 @@ func (l *Group) SetFirstStart(fresh bool) {
 	}
 }
 
-// refuseVoteDuringEmbargo returns a rejection if m is a vote or pre-vote request and the embargo is active. Otherwise
-// it returns nil.
+// rejectVoteAfterRestart returns a rejection if m is a vote or pre-vote request and the node restarted less than one
+// lease ago. Otherwise it returns nil.
 func (l *Group) refuseVoteDuringEmbargo(m any) any {
 	a := l.embargo
 	if a == nil {
