@@ -1,4 +1,4 @@
-// Package keyspace has the in-memory maps of kvserver, which take snapshots without copying their data.
+// Package keyspace provides kvserver's in-memory key-value maps, which can take snapshots without copying their data.
 package keyspace
 
 import (
@@ -15,7 +15,7 @@ type Reader interface {
 }
 
 // A Map holds the keys and their values. It has one writer at a time, which calls Done after each command and Publish
-// after each batch of entries. Each implementation states which locks its readers need.
+// after each batch of log entries. Each implementation documents which locks its readers need.
 type Map interface {
 	Reader
 	Set(key []byte, value string)
@@ -24,7 +24,7 @@ type Map interface {
 	Publish()
 
 	Reader() Reader
-	Freeze() Frozen         // a snapshot of the published state; no write may be in progress
+	Freeze() Frozen         // returns a snapshot of the published state; no write may be in progress
 	Empty() Map             // returns a new, empty map of the same kind
 	Replace(with Map)       // takes over the contents of a map that Empty returned
 	Place(key []byte) uint8 // returns the key's partition; keys in different partitions can be accessed concurrently
@@ -37,11 +37,11 @@ type Frozen interface {
 	Release() // must not be called while the map is being written
 }
 
-// Parts is the number of partitions of a PartedMap. A snapshot shares the partitions with the map instead of copying
+// Parts is the number of partitions of a [PartedMap]. A snapshot shares the partitions with the map instead of copying
 // them. A write to a shared partition copies that partition first.
 const Parts = 256
 
-// A part is one partition of a PartedMap.
+// A partition holds the keys of a [PartedMap] that hash to the same index.
 type part struct {
 	m            map[string]string
 	snapshotRefs int // number of unreleased snapshots that share this partition
@@ -128,7 +128,7 @@ func (p *PartedMap) Freeze() Frozen {
 	return f
 }
 
-// frozenParts is a snapshot of a PartedMap.
+// A partitionedSnapshot is a snapshot of a [PartedMap].
 type frozenParts struct {
 	part [Parts]*part
 	keys int

@@ -20,7 +20,7 @@ func TestTrieHandlesHashCollisions(t *testing.T) {
 	for _, k := range []string{"a", "b", "c"} {
 		put(7, k, "1")
 	}
-	put(7|1<<63, "far", "1") // differs from the other hashes only at the last level of the trie
+	put(7|1<<63, "far", "1") // this hash differs from the others only at the last level of the trie
 	tr.Publish()
 	before := tr.Freeze()
 	put(7, "b", "2")

@@ -15,7 +15,7 @@ type Trie struct {
 	seed      maphash.Seed
 	published atomic.Pointer[trieState]
 	working   trieState // the writer's state, which the next Publish makes visible
-	batch     uint64    // number of the current batch, from 1; Publish increments it
+	batch     uint64    // number of the current batch of writes, from 1; Publish increments it
 }
 
 // A trieState is one version of a Trie's contents.
@@ -28,7 +28,7 @@ type trieState struct {
 // trieBits is the number of bits of a key's hash that each level of the trie consumes.
 const trieBits = 5
 
-// A trieNode is an inner node of a Trie. It has one slot for each bit that is set in used, in bit order.
+// A trieNode is an inner node of a Trie. It has one slot for each bit that is set in bitmap, in bit order.
 type trieNode struct {
 	batch uint64 // the value of Trie.batch when the node was created
 	used  uint32
@@ -71,7 +71,7 @@ func (t *Trie) Publish() {
 func (t *Trie) Replace(with Map) {
 	w := with.(*Trie)
 	t.working = w.working
-	t.batch = max(t.batch, w.batch) + 1 // none of its nodes is to be changed in place
+	t.batch = max(t.batch, w.batch) + 1 // use a new batch number, so that no node of w is changed in place
 	t.Publish()
 }
 
@@ -96,7 +96,8 @@ func (t *Trie) Delete(key []byte) bool {
 	return true
 }
 
-// find returns the bit of n.used that stands for hash at the level given by shift, and the index of that bit's slot.
+// slotFor returns the bit of n.bitmap that stands for hash at the level given by shift, and the index of that bit's
+// slot.
 func (n *trieNode) find(hash uint64, shift uint) (bit uint32, at int) {
 	bit = 1 << (hash >> shift & (1<<trieBits - 1))
 	return bit, bits.OnesCount32(n.used & (bit - 1))
