@@ -15,15 +15,17 @@ import (
 	"time"
 )
 
-// A Spec describes a load.
+// A Spec describes the load that [Run] generates.
 type Spec struct {
 	Conns   []net.Conn                       // connections; each pipelines the commands of its clients
 	Clients int                              // number of clients; at least one per connection
 	Command func(buf []byte, i int64) []byte // appends command i to buf
-	Want    string                           // required prefix of every reply, such as "+OK"; if empty, any reply but an error
-	Count   int64                            // number of commands; 0 runs for Warm plus Time
-	Warm    time.Duration                    // warm-up time, which is not measured
-	Time    time.Duration
+	// required prefix of every reply, such as "+OK"; if empty, any reply but an error is accepted
+	Want  string
+	Count int64         // number of commands to send; if 0, the load runs for Warm plus Time
+	Warm  time.Duration // warm-up time, which is not measured
+	// Time is how long the load is measured if Count is 0.
+	Time time.Duration
 }
 
 // A Result holds a load's measurements.
@@ -44,7 +46,7 @@ func (r Result) Quantile(q float64) time.Duration {
 	return r.latencies[int(q*float64(len(r.latencies)-1))]
 }
 
-// NewResult returns the Result of a load that [Run] did not generate.
+// NewResult builds a Result from latencies that another load generator has measured.
 func NewResult(elapsed time.Duration, latencies ...[]time.Duration) Result {
 	all := slices.Concat(latencies...)
 	slices.Sort(all)
@@ -64,7 +66,7 @@ func Dial(n int, dial func() (net.Conn, error)) (conns []net.Conn, err error) {
 	return conns, nil
 }
 
-// Close closes connections.
+// Close closes all of conns.
 func Close(conns []net.Conn) {
 	for _, c := range conns {
 		c.Close()

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// serve reads RESP commands from conn and writes the result of reply for each. It stops at the first error.
+// serveFakeRedis reads RESP commands from conn and writes the result of reply for each. It stops at the first error.
 func serve(conn net.Conn, reply func(words []string) string) {
 	r := bufio.NewReader(conn)
 	for {
