@@ -93,7 +93,8 @@ func (s *Site) Handler() http.Handler {
 // sitePolicy is the Content-Security-Policy that lets a page load resources only from this server.
 const sitePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// withSecurityChecks sets the security headers, and rejects requests with an unexpected Host or a method other than GET and HEAD.
+// withSecurityChecks sets the security headers, and rejects requests with an unexpected Host or a method other than GET
+// and HEAD.
 func (s *Site) withSecurityChecks(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
