@@ -14,7 +14,8 @@ const (
 	MaxShards = 64
 )
 
-// Of returns a key's Redis hash slot (cluster.c keyHashSlot). A non-empty {tag} is hashed instead of the key.
+// Of returns a key's Redis Cluster hash slot (see keyHashSlot in Redis's cluster.c). If the key contains a non-empty
+// {tag}, only the tag is hashed.
 func Of[K []byte | string](key K) int {
 	t := hashTag(key)
 	table := crcTable()
