@@ -22,7 +22,7 @@ type boltLog struct {
 	path    string
 	dbMu    sync.RWMutex // guards db, which Defragment replaces
 	db      *bbolt.DB
-	renamed atomic.Bool // set by Defragment: the directory must be synced before the next write
+	renamed atomic.Bool // set by Defragment until the directory has been synced, which must precede the next write
 }
 
 var (
@@ -103,7 +103,7 @@ func (b *boltLog) StoreLog(l *raft.Log) error { return b.StoreLogs([]*raft.Log{l
 // StoreLogs implements [raft.LogStore].
 func (b *boltLog) StoreLogs(logs []*raft.Log) error { return b.replace(math.MaxUint64, logs) }
 
-// replace implements [rewritable].
+// replace implements [suffixReplacer].
 func (b *boltLog) replace(from uint64, logs []*raft.Log) error {
 	return b.update(func(tx *bbolt.Tx) error {
 		bucket := tx.Bucket(logBucket)
@@ -127,7 +127,7 @@ func (b *boltLog) DeleteRange(first, last uint64) error {
 
 func deleteRange(bucket *bbolt.Bucket, first, last uint64) error {
 	c := bucket.Cursor()
-	// Deleting through the cursor may skip keys, so collect first.
+	// Deleting through the cursor may skip keys, so collect the keys first.
 	var keys [][]byte
 	for k, _ := c.Seek(indexKey(first)); k != nil && binary.BigEndian.Uint64(k) <= last; k, _ = c.Next() {
 		keys = append(keys, k)
@@ -173,6 +173,7 @@ func (b *boltLog) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(v), nil
 }
 
+// encodeUint64 encodes a number in big-endian order, so that bbolt sorts keys by their value.
 func indexKey(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }
 
 // encodeLog encodes an entry as its type, its term, its append time (Unix nanoseconds, 0 if unset), its length-prefixed

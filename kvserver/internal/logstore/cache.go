@@ -7,23 +7,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A Cache keeps the newest entries in memory, bounded by count and bytes, and tracks the log's size in bytes.
+// A Cache wraps a log store. It keeps the newest entries in memory, up to a maximum count and size, and tracks the
+// log's size in bytes.
 type Cache struct {
 	raft.LogStore
 	maxEntries, maxBytes int
-	signalBytes          uint64        // Grown is signaled each time the log has grown by this many bytes
-	Grown                chan struct{} // signals that the log's size should be checked
+	signalBytes          uint64        // [Cache.Grown] is signaled each time the log has grown by this many bytes
+	Grown                chan struct{} // signaled when the log has grown enough that its size should be checked
 
 	mu           sync.RWMutex
 	newest       []*raft.Log // the cached entries, with consecutive indexes
 	bytes        int         // total size of the data of the cached entries
 	first        uint64      // index of the first entry whose size is known
-	base         uint64      // cumulative size in bytes of the entries before first
-	total        []uint64    // total[i] is the cumulative size in bytes up to and including entry first+i
-	lastSignaled uint64      // the cumulative size when Grown was last signaled
+	base         uint64      // cumulative size in bytes of the entries before firstSizedIndex
+	total        []uint64    // element i is the log's size in bytes up to and including entry firstSizedIndex+i
+	lastSignaled uint64      // the cumulative size when [Cache.Grown] was last signaled
 }
 
-// NewCache caches at most maxEntries and maxBytes of store. Grown fires after every eighth of snapshotBytes.
+// NewCache returns a Cache that holds at most maxEntries entries and maxBytes bytes of store. It signals [Cache.Grown]
+// each time the log has grown by an eighth of snapshotBytes.
 func NewCache(store raft.LogStore, maxEntries, maxBytes, snapshotBytes int) *Cache {
 	return &Cache{
 		LogStore: store, maxEntries: maxEntries, maxBytes: maxBytes,
@@ -67,7 +69,8 @@ func (c *Cache) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// forgetFrom drops the cached entries and the recorded sizes from index from on, because new entries replace them.
+// forgetFrom drops the cached entries and the recorded sizes whose index is at least from, because new entries replace
+// them.
 func (c *Cache) forgetFrom(from uint64) {
 	for n := len(c.newest); n > 0 && c.newest[n-1].Index >= from; n-- {
 		c.bytes -= len(c.newest[n-1].Data)
@@ -90,7 +93,7 @@ func (c *Cache) forgetFrom(from uint64) {
 	}
 }
 
-// recordSize appends the size of l to c.total. l must directly follow the last recorded entry.
+// recordSize appends the size of l to c.cumulativeBytes. l must directly follow the last recorded entry.
 func (c *Cache) recordSize(l *raft.Log) {
 	before := c.base
 	if n := len(c.total); n > 0 {
@@ -146,7 +149,7 @@ func (c *Cache) DeleteRange(from, to uint64) error {
 	return c.LogStore.DeleteRange(from, to)
 }
 
-// BytesAfter returns the known size of the log after entry i.
+// BytesAfter returns the size in bytes of the log entries after index i, as far as their sizes are known.
 func (c *Cache) BytesAfter(i uint64) uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

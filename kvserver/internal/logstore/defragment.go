@@ -10,20 +10,21 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A File is a log in a single file, which keeps its size when entries are deleted.
+// A File is a log that is stored in a single file. The file does not shrink when entries are deleted.
 type File interface {
 	Stat() (fs.FileInfo, error)
 	// Defragment rewrites the file without its free pages. All other operations wait meanwhile.
 	Defragment() error
 }
 
-// FileOf returns the file of a log that [Open] returned, or nil if the log is a WAL.
+// FileOf returns a log that [Open] returned as a [File], or nil if the log is a WAL, which has many files.
 func FileOf(s Store) File {
 	f, _ := s.(*deferredTruncation).rewritable.(File)
 	return f
 }
 
-// copySuffix marks the copy that Defragment builds. A crash may leave it behind, and it is never read.
+// defragmentSuffix ends the name of the copy that Defragment builds. A crash may leave the copy behind, and it is never
+// read.
 const copySuffix = ".defragment"
 
 // Stat implements [File].

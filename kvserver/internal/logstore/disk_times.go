@@ -7,14 +7,14 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// DiskTimes holds the write and fsync times of one StoreLogs. Segment rotation runs in another goroutine and may
-// distort one reading in thousands.
+// DiskTimes holds the write and fsync times of one StoreLogs call. Segment rotation runs in another goroutine and may
+// distort one measurement in thousands.
 type DiskTimes struct {
 	mu                             sync.Mutex
 	writeStart, syncStart, syncEnd time.Time
 }
 
-// Reset clears the times before a StoreLogs.
+// Reset clears the times. It is called before each StoreLogs call.
 func (d *DiskTimes) Reset() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -23,7 +23,7 @@ func (d *DiskTimes) Reset() {
 	d.syncEnd = time.Time{}
 }
 
-// Note copies the times into a trace record.
+// Note copies the write and fsync times into the trace record rec, as timestamps of r.
 func (d *DiskTimes) Note(rec *stages.Record, r *stages.Recorder) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -55,7 +55,7 @@ func rpcHeaderFrom(id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(id)}
 }
 
-// append sends the follower an AppendEntries request from leader id, with entries that follow index prev.
+// sendAppendEntries sends the follower an AppendEntries request from leader id, with entries that follow index prev.
 func (f follower) append(id string, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: rpcHeaderFrom(id), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm,

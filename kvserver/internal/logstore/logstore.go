@@ -22,13 +22,13 @@ type Store interface {
 // Options holds the settings of [Open].
 type Options struct {
 	Kind         string // "wal" or "bolt"
-	Dir          string // the group's directory
+	Dir          string // the directory of the Raft group
 	DataDir      string // the node's data directory: Dir or one of its parents
 	SegmentBytes int
 	Times        *DiskTimes // receives the times of the WAL's writes and syncs
 
-	SyncEvery         time.Duration // planted bug: sync a WAL segment at most this often
-	UnsyncedSnapshots bool          // planted bug: do not sync a snapshot's directory
+	SyncEvery         time.Duration // for a planted bug: the minimum interval between syncs of a WAL segment
+	UnsyncedSnapshots bool          // for a planted bug: skip the sync of a snapshot's directory
 }
 
 // Open opens or creates a log and its snapshots.

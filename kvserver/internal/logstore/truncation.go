@@ -20,14 +20,15 @@ import (
 type deferredTruncation struct {
 	rewritable
 	snapshotIndex func() uint64 // returns the index of the last entry that a snapshot covers
-	// first index of the pending deletion, or 0 if none is pending; a failed append cancels the deletion
+	// truncateFrom is the first index of the pending deletion, or 0 if none is pending. A failed append cancels the
+	// deletion.
 	truncateFrom atomic.Uint64
 }
 
-// A rewritable is a log that can atomically replace its last entries.
+// A suffixReplacer is a log that can atomically replace its last entries.
 type rewritable interface {
 	Store
-	// replace deletes the entries from index from on and appends logs. If it fails, it does neither.
+	// replace deletes the entries whose index is at least from, and appends logs. If it fails, it does neither.
 	replace(from uint64, logs []*raft.Log) error
 }
 

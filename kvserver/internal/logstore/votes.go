@@ -7,10 +7,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A VoteStore keeps a node's term and vote safe across crashes and disk errors.
+// A VoteStore wraps a stable store, to keep a node's term and vote safe across crashes and disk errors.
 //
-// The library writes a vote's term before its candidate (raft@v1.8.0 raft.go:2153). A crash in between pairs the new
-// term with an old candidate, which would get the vote without a log check. So the term is written last.
+// The Raft library writes a vote's term before its candidate (raft@v1.8.0 raft.go:2153). A crash in between pairs the
+// new term with an old candidate, which would get the vote without a log check. So a VoteStore writes the term last.
 //
 // The library panics if it cannot write the current term (raft.go:2166). A running node retries instead, which is safe
 // because it has sent nothing in the new term yet.
@@ -26,11 +26,12 @@ func NewVoteStore(s raft.StableStore) *VoteStore {
 	return &VoteStore{StableStore: s, shutdownCh: make(chan struct{})}
 }
 
-// Shutdown aborts retries. The node grants no more votes.
+// Shutdown aborts the retries of failed writes. Afterwards votes cannot be stored, so the node grants none.
 func (s *VoteStore) Shutdown() { close(s.shutdownCh) }
 
 const (
-	currentTerm  = "CurrentTerm" // this key and the next two are defined at raft@v1.8.0 raft.go:28
+	// The Raft library stores the term and the vote under these three keys (raft@v1.8.0 raft.go:28).
+	currentTerm  = "CurrentTerm"
 	lastVoteTerm = "LastVoteTerm"
 	lastVoteCand = "LastVoteCand"
 )
@@ -48,7 +49,8 @@ func (s *VoteStore) SetUint64(key []byte, v uint64) error {
 		}
 		select {
 		case <-s.shutdownCh:
-			return nil // safe: after Shutdown the node grants no vote in the term that it failed to write
+			// this is safe, because after Shutdown the node grants no vote in the term that it failed to write
+			return nil
 		case <-time.After(repairPause):
 		}
 	}

@@ -70,7 +70,7 @@ func TestNodeRetriesTermWriteUntilDiskRecovers(t *testing.T) {
 		t.Error("no vote, though the disk is well again")
 	}
 	disk.failing.Store(true)
-	// gets no reply while the disk fails
+	// This request gets no reply while the disk fails.
 	go n.peers.AppendEntries("f", "f", &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom("b"), Term: 4},
 		&raft.AppendEntriesResponse{})
 	eventually(t, "attempt", func() bool { return disk.failedWrites.Load() >= 3 })

@@ -114,8 +114,8 @@ func (w *walLog) invalidateFrom(i uint64) {
 	}
 }
 
-// repair reopens the log, drops its invalid entries and, unless from is 0, the entries from index from on, and then
-// appends logs. The caller must hold w.writeMu.
+// repair reopens the log, drops its invalid entries, and appends logs. Unless from is 0, it also drops the entries
+// whose index is at least from. The caller must hold w.writeMu.
 func (w *walLog) repair(from uint64, logs []*raft.Log) error {
 	_, last, err := w.indexRange()
 	if err != nil {
@@ -141,7 +141,7 @@ func (w *walLog) repair(from uint64, logs []*raft.Log) error {
 }
 
 func (w *walLog) reopen(from uint64, logs []*raft.Log) error {
-	// This range is empty. The call only waits for the library's background work to finish.
+	// Deleting this empty range only waits for the WAL library's background work to finish.
 	if err := w.wal.DeleteRange(math.MaxUint64, math.MaxUint64); err != nil {
 		return err
 	}

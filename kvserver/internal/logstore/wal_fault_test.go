@@ -78,7 +78,7 @@ func TestWALChangesAreAtomicUnderDiskFailures(t *testing.T) {
 				}
 				disk.opsLeft.Store(okOps)
 				err := tt.change(s)
-				// this append waits for any pending rotation
+				// This append waits for any pending segment rotation.
 				nextErr := s.StoreLogs(makeLogs(uint64(len(tt.want))+1, uint64(len(tt.want))+1, 2))
 				done = nextErr == nil
 				current, ifPersisted := tt.want, append(tt.want[:len(tt.want):len(tt.want)], 2)
@@ -130,7 +130,7 @@ func TestPowerLossDuringAppendKeepsSyncedEntries(t *testing.T) {
 		t.Skip("reopens the log once per lost sector")
 	}
 	t.Parallel()
-	const synced = 3000 // the index of this many entries takes 24 sectors
+	const synced = 3000 // the segment's index for this many entries takes 24 sectors
 	for name, size := range map[string]int{"of some sectors": 2000, "that fills the file": 1000 << 10} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -158,7 +158,7 @@ func TestPowerLossDuringAppendKeepsSyncedEntries(t *testing.T) {
 			}
 			meta, before, name := read()
 			logs := makeLogs(synced+1, synced+3, 2)
-			logs[1].Data = make([]byte, size) // zeros leave the file's sectors unchanged
+			logs[1].Data = make([]byte, size) // zeros leave the preallocated sectors of the file unchanged
 			logs[2].Data = bytes.Repeat([]byte("x"), 2000)
 			if err := s.StoreLogs(logs); err != nil {
 				t.Fatal(err)

@@ -25,8 +25,8 @@ const (
 	frameCommit = 3
 )
 
-// ReadSegment calls each for every command in the complete commits after offset from, and returns the offset at which
-// the last of these commits ends.
+// ReadSegment reads the WAL segment file name from the offset from. It calls each for every command entry in the
+// complete commits, and returns the offset at which the last of these commits ends.
 func ReadSegment(name string, from int64, each func([]byte)) (end int64, err error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -57,7 +57,7 @@ func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error)
 		return err == nil
 	}
 	if from == 0 && (!take(segmentHeaderSize) || binary.LittleEndian.Uint32(batch) != segmentMagic) {
-		return 0, readErr // nothing is written yet
+		return 0, readErr // the segment has no header yet
 	}
 	var entries [][2]int // start and end offsets of the entries in batch
 	for {
@@ -95,8 +95,8 @@ func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error)
 // decodeCommand decodes raft-wal's record of an entry and, if the entry is a command, passes its data to each.
 func decodeCommand(record []byte, each func([]byte)) error {
 	r := binfmt.Reader{Rest: record}
-	r.Uvarint() // index
-	r.Uvarint() // term
+	r.Uvarint() // skip the entry's index
+	r.Uvarint() // skip the entry's term
 	kind := raft.LogType(r.Uvarint())
 	data := r.Bytes()
 	if r.Short {

@@ -16,16 +16,17 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// segments manages the segment files of a WAL and the metadata that lists them.
+// A segmentManager manages the segment files of a WAL and the metadata that lists them.
 type segments struct {
 	*segmentfile.Filer
 	dir  string
 	size int
 	log  hclog.Logger
 	meta *walMeta
-	// the metadata from before a failed replace, which must be committed before the next replace; nil if none
+	// pendingRollback is the metadata from before a failed call of replace, which must be committed before the next
+	// call. It is nil if there is nothing to roll back.
 	pendingRollback *types.PersistentState
-	// the newest segment, as recovered by finishRotation; nil once RecoverTail has returned it
+	// recoveredTail is the newest segment, as finishRotation recovered it. It is nil once RecoverTail has returned it.
 	recoveredTail types.SegmentWriter
 }
 
@@ -103,8 +104,8 @@ func (s *segments) addSegment(state *types.PersistentState, index uint64) types.
 	return next
 }
 
-// replace drops the entries from index from on, writes logs to a new segment, and opens the resulting WAL. If it fails,
-// the log is unchanged. The metadata on disk is then rolled back by the next call that can write it.
+// replace drops the entries whose index is at least from, writes logs to a new segment, and opens the resulting WAL. If
+// it fails, the log is unchanged. The metadata on disk is then rolled back by the next call that can write it.
 func (s *segments) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
 	if s.pendingRollback != nil {
 		if err := s.meta.CommitState(*s.pendingRollback); err != nil {
@@ -140,7 +141,7 @@ func (s *segments) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
 		fresh, err = s.open()
 	}
 	if err != nil {
-		// the metadata on disk may list the new segment, so its ID must not be reused before the rollback
+		// The metadata on disk may list the new segment, so its ID must not be reused before the rollback.
 		before.NextSegmentID = after.NextSegmentID + 1
 		s.pendingRollback = &before
 	}

@@ -86,7 +86,7 @@ func TestWALRecoversFromFailedAppend(t *testing.T) {
 				time.Sleep(repairPause) // there is no event to wait for when the next repair is allowed
 			}
 			disk.heal()
-			// A new leader sends different entries for the same indexes.
+			// Append different entries at the same indexes, as a new leader would.
 			want := makeLogs(tt.kept+1, tt.kept+2, 2)
 			if err := store.StoreLogs(want); err != nil {
 				t.Fatalf("after the disk was well again: %v", err)

@@ -26,8 +26,8 @@ type walFS struct {
 	*fs.FS
 	times        *DiskTimes
 	syncDir      func(dir string) error // replaces the package's syncDir function if not nil
-	syncInterval time.Duration          // see Options.SyncEvery
-	// fault injection hook; if not nil, it is called before each create, write and sync
+	syncInterval time.Duration          // the minimum interval between syncs, for a planted bug; normally 0
+	// injectFault, if not nil, is called before each create, write and sync, and can make that operation fail.
 	inject func() error
 }
 

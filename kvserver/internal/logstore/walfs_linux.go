@@ -17,7 +17,7 @@ func datasync(f *os.File) error {
 	}
 }
 
-// dataEnd returns the offset from which on f has never been written, or size if the file system cannot report it. Pages
+// dataEnd returns the offset after which f has never been written, or size if the file system cannot report it. Pages
 // in the page cache count as written, so call dataEnd before reading the file. A reader that called it repeatedly would
 // follow the kernel's read-ahead to the end of the file.
 func dataEnd(f *os.File, size int64) (end int64) {
