@@ -146,8 +146,8 @@ type column struct {
 	anomalyThreshold float64 // values up to this are never flagged as anomalous
 }
 
-// nodeColumns lists the table's columns in order of priority. A column is shown if the target reports its metric and the
-// screen is wide enough.
+// nodeColumns lists the table's columns in order of priority. A column is shown if the target reports its metric and
+// the screen is wide enough.
 var nodeColumns = []column{
 	{
 		"cpu", "CPU usage, in percent of one CPU", timeShareValue(func(n *node) *counterRate { return &n.cpu }),
@@ -180,7 +180,8 @@ var nodeColumns = []column{
 	}, func(v float64) string { return fmt.Sprintf("%.0fMiB", v/(1<<20)) }, 1 << 30},
 }
 
-// timeShareValue returns a column's value function that converts the rate of a nanosecond counter to a share of wall time.
+// timeShareValue returns a column's value function that converts the rate of a nanosecond counter to a share of wall
+// time.
 func timeShareValue(counter func(*node) *counterRate) func(*Model, *node) (float64, bool) {
 	return func(_ *Model, n *node) (float64, bool) {
 		r := counter(n)
@@ -203,8 +204,8 @@ func formatDuration(ns float64) string {
 // leader returns the node that leads shard 0; "" if none does.
 func (m *Model) leader() string { return m.leaders[0] }
 
-// roundTripToLeader returns the round-trip time between a node and the leader, or [rttLost] if no packet has arrived recently
-// in either one of the directions.
+// roundTripToLeader returns the round-trip time between a node and the leader, or [rttLost] if no packet has arrived
+// recently in either one of the directions.
 func (m *Model) roundTripToLeader(n *node) (ns float64, known bool) {
 	for _, l := range m.nodes {
 		if l.name != m.leader() || l == n {
