@@ -291,8 +291,8 @@ func (s Spec) dueTime(row plan.Row) time.Duration {
 	return s.Start + adjustedDueTime(time.Duration(math.Round(row.Due*1e9/s.Rate)), s.Load)
 }
 
-// isRunningAt reports whether the load is still running at the given time. Once it has returned false, the load is over and
-// its end cannot be moved.
+// isRunningAt reports whether the load is still running at the given time. Once it has returned false, the load is over
+// and its end cannot be moved.
 func (p *pool) isRunningAt(at time.Duration) bool {
 	for end := p.endTime.Load(); end != 0; end = p.endTime.Load() {
 		if int64(at) < end {

@@ -55,9 +55,9 @@ func Serve(dialers Dialers) int {
 
 // raisePriority gives this process a real-time priority until end is called. It is used for an open loop, which must
 // send on time: its clients represent separate machines, which the nodes and their noisy neighbours would not slow
-// down. If real-time scheduling is not permitted, or a thread runs for maxNonBlockingRunTime without blocking, the process falls
-// back to normal scheduling with a favourable nice value. A closed loop does not use it, because it has no schedule to
-// keep and would preempt the nodes for each reply.
+// down. If real-time scheduling is not permitted, or a thread runs for maxNonBlockingRunTime without blocking, the
+// process falls back to normal scheduling with a favourable nice value. A closed loop does not use it, because it has
+// no schedule to keep and would preempt the nodes for each reply.
 func raisePriority() (end func()) {
 	busy := make(chan os.Signal, 1)
 	over := make(chan struct{})

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// adjustedDueTime adjusts the due time of an open-loop operation for load shedding (load.thin) and time slices. due is the
-// time at which the operation would be due at the full rate and without pauses.
+// adjustedDueTime adjusts the due time of an open-loop operation for load shedding (load.thin) and time slices. due is
+// the time at which the operation would be due at the full rate and without pauses.
 func adjustedDueTime(due time.Duration, l plan.Load) time.Duration {
 	if l.Turns == nil {
 		return dueTimeAfterShedding(due, l.Thin)
@@ -22,8 +22,8 @@ func adjustedDueTime(due time.Duration, l plan.Load) time.Duration {
 	return l.Turns.When(dueTimeAfterShedding(due, thins))
 }
 
-// dueTimeAfterShedding adjusts the due time of an open-loop operation for the load shedding of load.thin fixes. The stream keeps
-// its operations, and only their due times are stretched.
+// dueTimeAfterShedding adjusts the due time of an open-loop operation for the load shedding of load.thin fixes. The
+// stream keeps its operations, and only their due times are stretched.
 func dueTimeAfterShedding(due time.Duration, thins []plan.Thin) time.Duration {
 	at := time.Duration(0)
 	share := 1.0
@@ -39,7 +39,8 @@ func dueTimeAfterShedding(due time.Duration, thins []plan.Thin) time.Duration {
 	return at + time.Duration(math.Round(float64(due)/share))
 }
 
-// offeredShareAt returns the share of the load that is offered at the time now, and the time until which that share applies.
+// offeredShareAt returns the share of the load that is offered at the time now, and the time until which that share
+// applies.
 func offeredShareAt(now time.Duration, thins []plan.Thin, end time.Duration) (share float64, until time.Duration) {
 	share = 1
 	for _, t := range thins {

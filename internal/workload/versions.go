@@ -52,8 +52,8 @@ func (v *versionTracker) versionsOf(name string) *keyVersions {
 	return k
 }
 
-// indexOfValue returns the index in k.latest of the write that produced a value, or -1. For "v1+a2" that is the append of
-// "+a2".
+// indexOfValue returns the index in k.latest of the write that produced a value, or -1. For "v1+a2" that is the append
+// of "+a2".
 func (k *keyVersions) indexOfValue(value *string) int {
 	var last string
 	if value != nil {
