@@ -75,9 +75,9 @@ const (
 	endByExpiry
 )
 
-// chooseLeaseEnding chooses how a new lease will end. The first full-length lease of a lock is abandoned, so that a short run
-// has expiries too. The successor of an abandoned lease has the full length, so it is still held when the previous
-// holder's late requests arrive.
+// chooseLeaseEnding chooses how a new lease will end. The first full-length lease of a lock is abandoned, so that a
+// short run has expiries too. The successor of an abandoned lease has the full length, so it is still held when the
+// previous holder's late requests arrive.
 func (c *lockCoordinator) chooseLeaseEnding(abandonShare, random float64) leaseEnding {
 	c.mu.Lock()
 	defer c.mu.Unlock()

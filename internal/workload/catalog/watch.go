@@ -138,8 +138,9 @@ type watcher struct {
 	random   *rand.Rand
 	session  Session
 
-	nodeIndex                   int           // selects the pinned node, modulo the number of nodes
-	firstRevision, nextRevision int64         // the first revision of the load, and the next revision that the watcher needs
+	nodeIndex int // selects the pinned node, modulo the number of nodes
+	// the first revision of the load, and the next revision that the watcher needs
+	firstRevision, nextRevision int64
 	lastProgressRequest         time.Duration // when the watcher last requested a progress notification
 
 	// The fields below are used in the [Draining] stage, in which the watcher reads up to the marker write.
