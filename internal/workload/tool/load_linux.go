@@ -314,7 +314,8 @@ func (l *Load) markWorking() {
 func (l *Load) launchTool(now time.Duration) error {
 	l.mu.Lock()
 	left := l.Length
-	if l.timelineStart != never && l.timelineEnd != never { // If the load has no end, each start of the tool gets the whole length.
+	// If the load has no end, each start of the tool gets the whole length.
+	if l.timelineStart != never && l.timelineEnd != never {
 		left = max(left-(now-l.timelineStart), 0)
 	}
 	l.mu.Unlock()

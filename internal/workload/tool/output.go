@@ -110,7 +110,8 @@ func newOutputParser(o plan.Output) (*outputParser, error) {
 
 func isLatency(name string) bool { return strings.HasPrefix(name, "latency") }
 
-// nonMeanLabelPattern matches the end of a label whose latency is not a mean, as in "lat (ms,95%): " and "stats.p99_ms".
+// nonMeanLabelPattern matches the end of a label whose latency is not a mean, as in "lat (ms,95%): " and
+// "stats.p99_ms".
 var nonMeanLabelPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)(?:^|[^a-z0-9])` +
 		`(?:p\(?\d\d[\d.]*|(?:50|75|9\d)[\d.]*(?:%|th)|percentile|med|median|max|min)` +

@@ -106,8 +106,8 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 	return p, nil
 }
 
-// isProxyVariable reports whether an environment variable is a proxy setting. The clients' namespace cannot reach the host's
-// proxy.
+// isProxyVariable reports whether an environment variable is a proxy setting. The clients' namespace cannot reach the
+// host's proxy.
 func isProxyVariable(variable string) bool {
 	name, _, _ := strings.Cut(strings.ToLower(variable), "=")
 	return name == "http_proxy" || name == "https_proxy" || name == "all_proxy"
