@@ -38,7 +38,7 @@ func run(library, mode string, addrs []string) error {
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
-	if err := exercise(ctx, s, library+mode); err != nil {
+	if err := checkCommands(ctx, s, library+mode); err != nil {
 		return err
 	}
 	fmt.Println("used")
@@ -53,7 +53,7 @@ func run(library, mode string, addrs []string) error {
 	retry := time.NewTicker(100 * time.Millisecond)
 	defer retry.Stop()
 	for lastErr := ""; ; <-retry.C {
-		err := exercise(ctx, s, library+mode)
+		err := checkCommands(ctx, s, library+mode)
 		select {
 		case <-stdinSignal:
 			if err == nil {
@@ -73,15 +73,15 @@ func connect(library, mode string, addrs []string) (store, error) {
 	switch {
 	case library == "rueidis":
 		c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: addrs})
-		return rueidisStore{c}, err
+		return rueidisClient{c}, err
 	case mode != "single":
-		return goRedis{redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs})}, nil
+		return goRedisClient{redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs})}, nil
 	}
-	return goRedis{redis.NewClient(&redis.Options{Addr: addrs[0]})}, nil
+	return goRedisClient{redis.NewClient(&redis.Options{Addr: addrs[0]})}, nil
 }
 
 // checkCommands runs every operation of s and checks the results, using keys on all shards.
-func exercise(ctx context.Context, s store, prefix string) error {
+func checkCommands(ctx context.Context, s store, prefix string) error {
 	keys := make([]string, 12)
 	for i := range keys {
 		keys[i] = fmt.Sprint(prefix, i)
@@ -114,13 +114,13 @@ func exercise(ctx context.Context, s store, prefix string) error {
 	return nil
 }
 
-type goRedis struct{ redis.UniversalClient }
+type goRedisClient struct{ redis.UniversalClient }
 
-func (s goRedis) set(ctx context.Context, key, value string) error {
+func (s goRedisClient) set(ctx context.Context, key, value string) error {
 	return s.Set(ctx, key, value, 0).Err()
 }
 
-func (s goRedis) get(ctx context.Context, key string) (string, bool, error) {
+func (s goRedisClient) get(ctx context.Context, key string) (string, bool, error) {
 	v, err := s.Get(ctx, key).Result()
 	if errors.Is(err, redis.Nil) {
 		return "", false, nil
@@ -128,13 +128,15 @@ func (s goRedis) get(ctx context.Context, key string) (string, bool, error) {
 	return v, err == nil, err
 }
 
-func (s goRedis) appendTo(ctx context.Context, key, value string) (int64, error) {
+func (s goRedisClient) appendTo(ctx context.Context, key, value string) (int64, error) {
 	return s.Append(ctx, key, value).Result()
 }
 
-func (s goRedis) del(ctx context.Context, key string) (int64, error) { return s.Del(ctx, key).Result() }
+func (s goRedisClient) del(ctx context.Context, key string) (int64, error) {
+	return s.Del(ctx, key).Result()
+}
 
-func (s goRedis) pipeline(ctx context.Context, keys []string) error {
+func (s goRedisClient) pipeline(ctx context.Context, keys []string) error {
 	_, err := s.Pipelined(ctx, func(p redis.Pipeliner) error {
 		for _, key := range keys {
 			p.Set(ctx, key, key, 0)
@@ -144,13 +146,13 @@ func (s goRedis) pipeline(ctx context.Context, keys []string) error {
 	return err
 }
 
-type rueidisStore struct{ rueidis.Client }
+type rueidisClient struct{ rueidis.Client }
 
-func (s rueidisStore) set(ctx context.Context, key, value string) error {
+func (s rueidisClient) set(ctx context.Context, key, value string) error {
 	return s.Do(ctx, s.B().Set().Key(key).Value(value).Build()).Error()
 }
 
-func (s rueidisStore) get(ctx context.Context, key string) (string, bool, error) {
+func (s rueidisClient) get(ctx context.Context, key string) (string, bool, error) {
 	v, err := s.Do(ctx, s.B().Get().Key(key).Build()).ToString()
 	if rueidis.IsRedisNil(err) {
 		return "", false, nil
@@ -158,15 +160,15 @@ func (s rueidisStore) get(ctx context.Context, key string) (string, bool, error)
 	return v, err == nil, err
 }
 
-func (s rueidisStore) appendTo(ctx context.Context, key, value string) (int64, error) {
+func (s rueidisClient) appendTo(ctx context.Context, key, value string) (int64, error) {
 	return s.Do(ctx, s.B().Append().Key(key).Value(value).Build()).AsInt64()
 }
 
-func (s rueidisStore) del(ctx context.Context, key string) (int64, error) {
+func (s rueidisClient) del(ctx context.Context, key string) (int64, error) {
 	return s.Do(ctx, s.B().Del().Key(key).Build()).AsInt64()
 }
 
-func (s rueidisStore) pipeline(ctx context.Context, keys []string) error {
+func (s rueidisClient) pipeline(ctx context.Context, keys []string) error {
 	var all []rueidis.Completed
 	for _, key := range keys {
 		all = append(all, s.B().Set().Key(key).Value(key).Build())
