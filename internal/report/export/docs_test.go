@@ -77,7 +77,8 @@ var (
 	}
 )
 
-// TestExternalDocsExamplesCanReadExportedTables runs each example of docs/reference/files.md whose interpreter is installed.
+// TestExternalDocsExamplesCanReadExportedTables runs each example of docs/reference/files.md whose interpreter is
+// installed.
 func TestExternalDocsExamplesCanReadExportedTables(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts other programs")
