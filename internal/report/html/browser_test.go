@@ -17,7 +17,8 @@ import (
 // hostileMarkup is user-supplied text that every part of the page must escape.
 const hostileMarkup = `</script></div><img src="x" onerror="alert(1)"><b>&amp;`
 
-// TestExternalReportPagesPassChecksInABrowser opens generated pages in Chromium and runs the checks in web/test/browser.js.
+// TestExternalReportPagesPassChecksInABrowser opens generated pages in Chromium and runs the checks in
+// web/test/browser.js.
 func TestExternalReportPagesPassChecksInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")

@@ -231,8 +231,8 @@ type metricLimit struct {
 	throughputKind string       // the kind of operation, for a limit on throughput
 }
 
-// expectationLimits returns the expectations' limits that can be drawn on a time chart. A limit that is relative to another
-// phase, such as "3x baseline", is converted to an absolute value.
+// expectationLimits returns the expectations' limits that can be drawn on a time chart. A limit that is relative to
+// another phase, such as "3x baseline", is converted to an absolute value.
 func expectationLimits(r run.Result, t *timeline) (out []metricLimit) {
 	n := metricSource(r)
 	for _, e := range r.Expectations {

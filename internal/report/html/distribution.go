@@ -30,7 +30,8 @@ func (s *phaseLatencies) add(op *history.Op) {
 	}
 }
 
-// pointsPerPercentileNine is the number of points on a percentile curve for each additional nine, such as from p99 to p99.9.
+// pointsPerPercentileNine is the number of points on a percentile curve for each additional nine, such as from p99 to
+// p99.9.
 const pointsPerPercentileNine = 20
 
 // charts returns a chart of latency by percentile for reads and one for writes, with a curve for each phase. A curve

@@ -209,8 +209,8 @@ func compareSuspectsFirst(d run.Diagnosis) func(a, b string) int {
 	return func(a, b string) int { return cmp.Or(rank(a)-rank(b), len(a)-len(b), cmp.Compare(a, b)) }
 }
 
-// widestFrames returns the widest frames of the tree, at most maxFrames, in depth-first order. A frame is never wider than
-// its caller, so the callers of every returned frame are included.
+// widestFrames returns the widest frames of the tree, at most maxFrames, in depth-first order. A frame is never wider
+// than its caller, so the callers of every returned frame are included.
 func (t *callTree) widestFrames(sampled []float64, sample float64) (out []Frame) {
 	width := func(f *callTree) (widest float64) {
 		for i := range sampled {

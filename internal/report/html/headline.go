@@ -137,7 +137,8 @@ func headline(r run.Result) string {
 	return withFullStop(r.Why)
 }
 
-// failedExpectationsText returns a sentence that names the first failed expectation and its observed value, and counts the others.
+// failedExpectationsText returns a sentence that names the first failed expectation and its observed value, and counts
+// the others.
 func failedExpectationsText(missed []run.Expectation) string {
 	e := missed[0]
 	msg := "Expectation failed: " + e.Text

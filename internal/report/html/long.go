@@ -15,7 +15,8 @@ const (
 	maxBands    = 500 // determines how close unlabelled time bands must be to be merged
 )
 
-// keepMostImportant returns the maxListed items of lowest rank in their original order, and the number of omitted items.
+// keepMostImportant returns the maxListed items of lowest rank in their original order, and the number of omitted
+// items.
 func keepMostImportant[T any](items []T, rank func(T) int64) (kept []T, omitted int) {
 	order := make([]int, len(items))
 	for i := range order {
