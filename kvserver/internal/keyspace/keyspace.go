@@ -42,24 +42,24 @@ type Frozen interface {
 const Parts = 256
 
 // A partition holds the keys of a [PartedMap] that hash to the same index.
-type part struct {
-	m            map[string]string
+type partition struct {
+	values       map[string]string
 	snapshotRefs int // number of unreleased snapshots that share this partition
 }
 
 // A PartedMap is a Map that is split into copy-on-write partitions. A reader must hold the locks of the partitions of
 // the keys that it reads (see Place).
 type PartedMap struct {
-	seed     maphash.Seed
-	part     [Parts]*part
-	keys     atomic.Int64 // number of keys after the last completed command
-	keyDelta int          // keys added minus keys deleted since the last call of Done
+	seed       maphash.Seed
+	partitions [Parts]*partition
+	keyCount   atomic.Int64 // number of keys after the last completed command
+	keyDelta   int          // keys added minus keys deleted since the last call of Done
 }
 
 func NewPartedMap(seed maphash.Seed) *PartedMap {
 	p := &PartedMap{seed: seed}
-	for i := range p.part {
-		p.part[i] = &part{m: map[string]string{}}
+	for i := range p.partitions {
+		p.partitions[i] = &partition{values: map[string]string{}}
 	}
 	return p
 }
@@ -67,27 +67,27 @@ func NewPartedMap(seed maphash.Seed) *PartedMap {
 func (p *PartedMap) Place(key []byte) uint8 { return uint8(maphash.Bytes(p.seed, key) % Parts) }
 
 func (p *PartedMap) Get(key []byte) (string, bool) {
-	v, found := p.part[p.Place(key)].m[string(key)]
+	v, found := p.partitions[p.Place(key)].values[string(key)]
 	return v, found
 }
 
-func (p *PartedMap) Size() int      { return int(p.keys.Load()) }
+func (p *PartedMap) Size() int      { return int(p.keyCount.Load()) }
 func (p *PartedMap) Reader() Reader { return p }
 func (p *PartedMap) Empty() Map {
 	return NewPartedMap(p.seed)
 }
 
-// writablePart returns the map of key's partition, after copying it if a snapshot shares it.
-func (p *PartedMap) writablePart(key []byte) map[string]string {
+// writablePartition returns the map of key's partition, after copying it if a snapshot shares it.
+func (p *PartedMap) writablePartition(key []byte) map[string]string {
 	i := p.Place(key)
-	if p.part[i].snapshotRefs > 0 {
-		p.part[i] = &part{m: maps.Clone(p.part[i].m)}
+	if p.partitions[i].snapshotRefs > 0 {
+		p.partitions[i] = &partition{values: maps.Clone(p.partitions[i].values)}
 	}
-	return p.part[i].m
+	return p.partitions[i].values
 }
 
 func (p *PartedMap) Set(key []byte, value string) {
-	m := p.writablePart(key)
+	m := p.writablePartition(key)
 	before := len(m)
 	m[string(key)] = value
 	p.keyDelta += len(m) - before
@@ -97,7 +97,7 @@ func (p *PartedMap) Delete(key []byte) bool {
 	if _, found := p.Get(key); !found {
 		return false
 	}
-	delete(p.writablePart(key), string(key))
+	delete(p.writablePartition(key), string(key))
 	p.keyDelta--
 	return true
 }
@@ -105,7 +105,7 @@ func (p *PartedMap) Delete(key []byte) bool {
 // Done updates the key count once per command, so that a reader never sees the count of a half-applied command.
 func (p *PartedMap) Done() {
 	if p.keyDelta != 0 {
-		p.keys.Add(int64(p.keyDelta))
+		p.keyCount.Add(int64(p.keyDelta))
 		p.keyDelta = 0
 	}
 }
@@ -115,31 +115,31 @@ func (p *PartedMap) Publish() { p.Done() }
 func (p *PartedMap) Replace(with Map) {
 	w := with.(*PartedMap)
 	w.Done()
-	p.part = w.part
+	p.partitions = w.partitions
 	p.keyDelta = 0
-	p.keys.Store(w.keys.Load())
+	p.keyCount.Store(w.keyCount.Load())
 }
 
 func (p *PartedMap) Freeze() Frozen {
-	f := &frozenParts{part: p.part, keys: p.Size()}
-	for _, s := range f.part {
+	f := &partitionedSnapshot{partitions: p.partitions, keyCount: p.Size()}
+	for _, s := range f.partitions {
 		s.snapshotRefs++
 	}
 	return f
 }
 
 // A partitionedSnapshot is a snapshot of a [PartedMap].
-type frozenParts struct {
-	part [Parts]*part
-	keys int
+type partitionedSnapshot struct {
+	partitions [Parts]*partition
+	keyCount   int
 }
 
-func (f *frozenParts) Size() int { return f.keys }
+func (f *partitionedSnapshot) Size() int { return f.keyCount }
 
-func (f *frozenParts) All() iter.Seq2[string, string] {
+func (f *partitionedSnapshot) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		for _, s := range f.part {
-			for k, v := range s.m {
+		for _, s := range f.partitions {
+			for k, v := range s.values {
 				if !yield(k, v) {
 					return
 				}
@@ -148,8 +148,8 @@ func (f *frozenParts) All() iter.Seq2[string, string] {
 	}
 }
 
-func (f *frozenParts) Release() {
-	for _, s := range f.part {
+func (f *partitionedSnapshot) Release() {
+	for _, s := range f.partitions {
 		s.snapshotRefs--
 	}
 }

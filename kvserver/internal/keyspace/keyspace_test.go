@@ -14,7 +14,7 @@ func TestTrieHandlesHashCollisions(t *testing.T) {
 	put := func(hash uint64, key, value string) {
 		var added bool
 		if tr.working.root, added = tr.put(tr.working.root, &trieLeaf{hash: hash, key: key, value: value}, 0); added {
-			tr.working.keys++
+			tr.working.keyCount++
 		}
 	}
 	for _, k := range []string{"a", "b", "c"} {
@@ -25,7 +25,7 @@ func TestTrieHandlesHashCollisions(t *testing.T) {
 	before := tr.Freeze()
 	put(7, "b", "2")
 	tr.working.root = tr.remove(tr.working.root, []byte("a"), 7, 0)
-	tr.working.keys--
+	tr.working.keyCount--
 	tr.Publish()
 	got, old := maps.Collect(tr.Freeze().All()), maps.Collect(before.All())
 	if d := cmp.Diff(map[string]string{"b": "2", "c": "1", "far": "1"}, got); d != "" {
@@ -36,13 +36,13 @@ func TestTrieHandlesHashCollisions(t *testing.T) {
 	}
 }
 
-func TestReleasingSnapshotUnsharesEveryPartition(t *testing.T) {
+func TestReleasingSnapshotDropsItsReferenceToEveryPartition(t *testing.T) {
 	m := NewPartedMap(maphash.MakeSeed())
 	snapshot := m.Freeze()
 	m.Set([]byte("k"), "v")
 	snapshot.Release()
-	for i, p := range snapshot.(*frozenParts).part {
-		if p.snapshotRefs != 0 || m.part[i].snapshotRefs != 0 {
+	for i, p := range snapshot.(*partitionedSnapshot).partitions {
+		if p.snapshotRefs != 0 || m.partitions[i].snapshotRefs != 0 {
 			t.Fatalf("part %d is still held", i)
 		}
 	}

@@ -20,19 +20,19 @@ type Trie struct {
 
 // A trieState is one version of a Trie's contents.
 type trieState struct {
-	seed maphash.Seed
-	root *trieNode // nil if the trie is empty
-	keys int
+	seed     maphash.Seed
+	root     *trieNode // nil if the trie is empty
+	keyCount int
 }
 
-// trieBits is the number of bits of a key's hash that each level of the trie consumes.
-const trieBits = 5
+// trieBitsPerLevel is the number of bits of a key's hash that each level of the trie consumes.
+const trieBitsPerLevel = 5
 
 // A trieNode is an inner node of a Trie. It has one slot for each bit that is set in bitmap, in bit order.
 type trieNode struct {
-	batch uint64 // the value of Trie.batch when the node was created
-	used  uint32
-	slots []trieSlot
+	batch  uint64 // the value of Trie.batch when the node was created
+	bitmap uint32
+	slots  []trieSlot
 }
 
 // A trieSlot holds either a leaf or a child node.
@@ -55,7 +55,7 @@ func NewTrie(seed maphash.Seed) *Trie {
 }
 
 func (t *Trie) Get(key []byte) (string, bool) { return t.working.Get(key) }
-func (t *Trie) Size() int                     { return t.working.keys }
+func (t *Trie) Size() int                     { return t.working.keyCount }
 func (t *Trie) Reader() Reader                { return t.published.Load() }
 func (t *Trie) Empty() Map                    { return NewTrie(t.seed) }
 func (t *Trie) Place([]byte) uint8            { return 0 }
@@ -83,7 +83,7 @@ func (t *Trie) Set(key []byte, value string) {
 	var added bool
 	t.working.root, added = t.put(t.working.root, leaf, 0)
 	if added {
-		t.working.keys++
+		t.working.keyCount++
 	}
 }
 
@@ -92,15 +92,15 @@ func (t *Trie) Delete(key []byte) bool {
 		return false
 	}
 	t.working.root = t.remove(t.working.root, key, maphash.Bytes(t.seed, key), 0)
-	t.working.keys--
+	t.working.keyCount--
 	return true
 }
 
 // slotFor returns the bit of n.bitmap that stands for hash at the level given by shift, and the index of that bit's
 // slot.
-func (n *trieNode) find(hash uint64, shift uint) (bit uint32, at int) {
-	bit = 1 << (hash >> shift & (1<<trieBits - 1))
-	return bit, bits.OnesCount32(n.used & (bit - 1))
+func (n *trieNode) slotFor(hash uint64, shift uint) (bit uint32, at int) {
+	bit = 1 << (hash >> shift & (1<<trieBitsPerLevel - 1))
+	return bit, bits.OnesCount32(n.bitmap & (bit - 1))
 }
 
 // writableNode returns n if n was created in the current batch, and a copy of n otherwise.
@@ -108,23 +108,23 @@ func (t *Trie) writableNode(n *trieNode) *trieNode {
 	if n.batch == t.batch {
 		return n
 	}
-	return &trieNode{batch: t.batch, used: n.used, slots: slices.Clone(n.slots)}
+	return &trieNode{batch: t.batch, bitmap: n.bitmap, slots: slices.Clone(n.slots)}
 }
 
 // put inserts leaf below n, replacing any leaf with the same key, and returns the updated node. added reports whether
 // the key is new.
 func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, added bool) {
-	bit, at := n.find(leaf.hash, shift)
+	bit, at := n.slotFor(leaf.hash, shift)
 	n = t.writableNode(n)
-	if n.used&bit == 0 {
-		n.used |= bit
+	if n.bitmap&bit == 0 {
+		n.bitmap |= bit
 		n.slots = slices.Insert(n.slots, at, trieSlot{leaf: leaf})
 		return n, true
 	}
 	s := &n.slots[at]
 	switch {
 	case s.node != nil:
-		s.node, added = t.put(s.node, leaf, shift+trieBits)
+		s.node, added = t.put(s.node, leaf, shift+trieBitsPerLevel)
 	case s.leaf.hash == leaf.hash:
 		rest, found := s.leaf.without(leaf.key)
 		leaf.next = rest
@@ -132,8 +132,8 @@ func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, added 
 		s.leaf = leaf
 	default: // the hashes differ, so move both leaves into a new child node
 		child := &trieNode{batch: t.batch}
-		child, _ = t.put(child, s.leaf, shift+trieBits)
-		child, added = t.put(child, leaf, shift+trieBits)
+		child, _ = t.put(child, s.leaf, shift+trieBitsPerLevel)
+		child, added = t.put(child, leaf, shift+trieBitsPerLevel)
 		*s = trieSlot{node: child}
 	}
 	return n, added
@@ -157,33 +157,33 @@ func (l *trieLeaf) without(key string) (rest *trieLeaf, found bool) {
 
 // remove deletes key below n and returns the updated node, or nil if the node becomes empty. The key must exist.
 func (t *Trie) remove(n *trieNode, key []byte, hash uint64, shift uint) *trieNode {
-	bit, at := n.find(hash, shift)
+	bit, at := n.slotFor(hash, shift)
 	n = t.writableNode(n)
 	s := &n.slots[at]
 	if s.node != nil {
-		s.node = t.remove(s.node, key, hash, shift+trieBits)
+		s.node = t.remove(s.node, key, hash, shift+trieBitsPerLevel)
 	} else {
 		s.leaf, _ = s.leaf.without(string(key))
 	}
 	if *s == (trieSlot{}) {
-		n.used &^= bit
+		n.bitmap &^= bit
 		n.slots = slices.Delete(n.slots, at, at+1)
 	}
-	if n.used == 0 {
+	if n.bitmap == 0 {
 		return nil
 	}
 	return n
 }
 
-func (s *trieState) Size() int { return s.keys }
+func (s *trieState) Size() int { return s.keyCount }
 func (s *trieState) Release()  {}
 
 func (s *trieState) Get(key []byte) (string, bool) {
 	hash := maphash.Bytes(s.seed, key)
 	shift := uint(0)
-	for n := s.root; n != nil; shift += trieBits {
-		bit, at := n.find(hash, shift)
-		if n.used&bit == 0 {
+	for n := s.root; n != nil; shift += trieBitsPerLevel {
+		bit, at := n.slotFor(hash, shift)
+		if n.bitmap&bit == 0 {
 			break
 		}
 		for l := n.slots[at].leaf; l != nil; l = l.next {
@@ -197,15 +197,15 @@ func (s *trieState) Get(key []byte) (string, bool) {
 }
 
 func (s *trieState) All() iter.Seq2[string, string] {
-	return func(yield func(string, string) bool) { s.root.each(yield) }
+	return func(yield func(string, string) bool) { s.root.forEach(yield) }
 }
 
-func (n *trieNode) each(yield func(string, string) bool) bool {
+func (n *trieNode) forEach(yield func(string, string) bool) bool {
 	if n == nil {
 		return true
 	}
 	for _, s := range n.slots {
-		if s.node != nil && !s.node.each(yield) {
+		if s.node != nil && !s.node.forEach(yield) {
 			return false
 		}
 		for l := s.leaf; l != nil; l = l.next {
