@@ -11,7 +11,7 @@ import (
 )
 
 // serveFakeRedis reads RESP commands from conn and writes the result of reply for each. It stops at the first error.
-func serve(conn net.Conn, reply func(words []string) string) {
+func serveFakeRedis(conn net.Conn, reply func(words []string) string) {
 	r := bufio.NewReader(conn)
 	for {
 		var n int
@@ -51,11 +51,11 @@ func dialFakeServer(t *testing.T, reply func([]string) string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { client.Close(); server.Close() })
-	go serve(server, reply)
+	go serveFakeRedis(server, reply)
 	return client
 }
 
-func TestRun(t *testing.T) {
+func TestRunStopsAfterCountOrDurationAndRejectsWrongReplies(t *testing.T) {
 	get := func(b []byte, i int64) []byte { return Append(b, "GET", fmt.Sprint("k", i)) }
 	answer := func(words []string) string {
 		v := "value of " + words[1]
