@@ -17,15 +17,15 @@ const (
 	maxArgs = 1 << 20 // maximum number of arguments of a command
 	// maxBulkBytes is the maximum size of one argument. It is above [MaxValue], so that an oversized value gets an
 	// error reply instead of a disconnect.
-	maxBulk    = 2 * MaxValue
-	MaxRequest = 4 * MaxValue // maximum size of one command in bytes
-	maxLine    = 64 << 10     // maximum size of an inline command, or of a line that announces a length
+	maxBulkBytes = 2 * MaxValue
+	MaxRequest   = 4 * MaxValue // maximum size of one command in bytes
+	maxLineBytes = 64 << 10     // maximum size of an inline command, or of a line that announces a length
 
-	minBufSize = 4 << 10         // initial size of a connection's read buffer
-	maxBufSize = 16 * minBufSize // size to which the read buffer grows if the client keeps filling it
-	minRead    = 512             // the read buffer counts as full when fewer bytes than this are free
-	maxSlots   = 1024            // maximum number of arguments for which space is allocated in advance
-	noBulk     = -1              // the value of Reader.bulkLen until the next argument's length has been read
+	minBufSize          = 4 << 10         // initial size of a connection's read buffer
+	maxBufSize          = 16 * minBufSize // size to which the read buffer grows if the client keeps filling it
+	minReadBytes        = 512             // the read buffer counts as full when fewer bytes than this are free
+	maxPreallocatedArgs = 1024            // maximum number of arguments for which space is allocated in advance
+	bulkLenUnknown      = -1              // the value of Reader.bulkLen until the next argument's length has been read
 )
 
 // A protocolError reports malformed input from the client. The connection cannot be used afterwards.
@@ -66,12 +66,12 @@ func (r *Reader) Fill() error {
 	case tail == 0 && cap(r.buf) > maxBufSize:
 		r.buf = nil
 		r.start = 0
-	case reusable && (tail == 0 || (r.start > 0 && cap(r.buf)-len(r.buf) < minRead)):
+	case reusable && (tail == 0 || (r.start > 0 && cap(r.buf)-len(r.buf) < minReadBytes)):
 		r.buf = r.buf[:copy(r.buf, r.buf[r.start:])]
 		r.start = 0
 		r.argSlots = r.argSlots[:0]
 	}
-	if cap(r.buf)-len(r.buf) < minRead {
+	if cap(r.buf)-len(r.buf) < minReadBytes {
 		// A command that does not fit gets twice the space that it has used so far, regardless of the length that it
 		// announced.
 		buf := make([]byte, tail, max(r.nextBufSize, 2*tail))
@@ -130,7 +130,7 @@ func (r *Reader) Next() ([][]byte, error) {
 			r.finishCommand()
 		default:
 			r.argsLeft = int(n)
-			r.bulkLen = noBulk
+			r.bulkLen = bulkLenUnknown
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (r *Reader) Next() ([][]byte, error) {
 // parseArguments continues to parse the bulk strings of an array. done reports whether the array is complete.
 func (r *Reader) parseArguments(rest []byte) (done bool, err error) {
 	for r.argsLeft > 0 {
-		if r.bulkLen == noBulk {
+		if r.bulkLen == bulkLenUnknown {
 			line, ok, err := r.readLine(rest, "", "too big bulk count string")
 			if !ok || err != nil {
 				return false, err
@@ -148,7 +148,7 @@ func (r *Reader) parseArguments(rest []byte) (done bool, err error) {
 			}
 			n, ok := ParseInt(line[1:])
 			switch {
-			case !ok || n < 0 || n > maxBulk:
+			case !ok || n < 0 || n > maxBulkBytes:
 				return false, protocolError("invalid bulk length")
 			case r.pos+int(n) > MaxRequest:
 				return false, protocolError("too big request")
@@ -165,7 +165,7 @@ func (r *Reader) parseArguments(rest []byte) (done bool, err error) {
 		r.spans = append(r.spans, span{r.pos, end})
 		r.pos = end + 2
 		r.scanned = end + 2
-		r.bulkLen = noBulk
+		r.bulkLen = bulkLenUnknown
 		r.argsLeft--
 	}
 	return true, nil
@@ -175,13 +175,13 @@ func (r *Reader) parseArguments(rest []byte) (done bool, err error) {
 func (r *Reader) takeCommand() [][]byte {
 	n := len(r.spans)
 	if cap(r.argSlots)-len(r.argSlots) < n {
-		r.argSlots = make([][]byte, 0, max(n, min(2*cap(r.argSlots), maxSlots), 8))
+		r.argSlots = make([][]byte, 0, max(n, min(2*cap(r.argSlots), maxPreallocatedArgs), 8))
 	}
 	first := len(r.argSlots)
 	for _, s := range r.spans {
 		r.argSlots = append(r.argSlots, r.buf[r.start+s.from:r.start+s.to:r.start+s.to])
 	}
-	if cap(r.spans) > maxSlots {
+	if cap(r.spans) > maxPreallocatedArgs {
 		r.spans = nil
 	}
 	r.finishCommand()
@@ -198,13 +198,13 @@ func (r *Reader) finishCommand() {
 }
 
 // readLine returns the line at r.pos and advances past it. ok is false if the line is incomplete. If the line exceeds
-// maxLine, the error message is inlineMsg for an inline command and lengthMsg for a line that announces a length.
+// maxLineBytes, the error message is inlineMsg for an inline command and lengthMsg for a line that announces a length.
 func (r *Reader) readLine(rest []byte, inlineMsg, lengthMsg string) (line []byte, ok bool, err error) {
 	end := bytes.IndexByte(rest[max(r.pos, r.scanned):], '\n')
 	if end >= 0 {
 		end += max(r.pos, r.scanned)
 	}
-	if (end < 0 && len(rest)-r.pos > maxLine) || end-r.pos > maxLine {
+	if (end < 0 && len(rest)-r.pos > maxLineBytes) || end-r.pos > maxLineBytes {
 		if inlineMsg != "" && rest[r.pos] != '*' {
 			lengthMsg = inlineMsg
 		}
@@ -224,11 +224,11 @@ func describeFirstByte(line []byte) string {
 	if len(line) == 0 {
 		return "end of line"
 	}
-	return fmt.Sprintf("'%c'", printable(line[0]))
+	return fmt.Sprintf("'%c'", printableByte(line[0]))
 }
 
 // printableByte returns c, or '?' if c is not printable ASCII.
-func printable(c byte) byte {
+func printableByte(c byte) byte {
 	if c < ' ' || c > '~' {
 		return '?'
 	}

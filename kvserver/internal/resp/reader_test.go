@@ -30,9 +30,9 @@ func readAll(r *Reader) (commands []string, err error) {
 	}
 }
 
-func TestReadCommands(t *testing.T) {
+func TestReaderParsesCommandsAndRejectsMalformedInput(t *testing.T) {
 	t.Parallel()
-	long := strings.Repeat("x", maxLine+2)
+	long := strings.Repeat("x", maxLineBytes+2)
 	for _, tt := range []struct {
 		name, in string
 		want     []string
@@ -57,7 +57,7 @@ func TestReadCommands(t *testing.T) {
 		{"no count", "*\r\n", nil, "Protocol error: invalid multibulk length"},
 		{"a count with zeros in front", "*01\r\n", nil, "Protocol error: invalid multibulk length"},
 		{"a huge bulk", "*1\r\n$9000000000000000000\r\n", nil, "Protocol error: invalid bulk length"},
-		{"a bulk just too large", fmt.Sprintf("*1\r\n$%d\r\n", maxBulk+1), nil, "Protocol error: invalid bulk length"},
+		{"a bulk just too large", fmt.Sprintf("*1\r\n$%d\r\n", maxBulkBytes+1), nil, "Protocol error: invalid bulk length"},
 		{"a negative bulk", "*1\r\n$-1\r\n", nil, "Protocol error: invalid bulk length"},
 		{"a bulk without its mark", "*1\r\nPING\r\n", nil, "Protocol error: expected '$', got 'P'"},
 		{"a bulk that goes on", "*1\r\n$1\r\nab\r\n", nil, "Protocol error: invalid bulk line ending"},
@@ -84,11 +84,11 @@ func TestReadCommands(t *testing.T) {
 }
 
 func arrayOfHugeBulks(n int) string {
-	one := fmt.Sprintf("$%d\r\n%s\r\n", maxBulk-1, strings.Repeat("x", maxBulk-1))
+	one := fmt.Sprintf("$%d\r\n%s\r\n", maxBulkBytes-1, strings.Repeat("x", maxBulkBytes-1))
 	return fmt.Sprintf("*%d\r\n%s", n, strings.Repeat(one, n))
 }
 
-func TestPinKeepsCommandsValidAcrossFills(t *testing.T) {
+func TestPinnedCommandsStayValidWhenBufferIsRefilled(t *testing.T) {
 	var in, want []byte
 	for i := range 2000 {
 		in = appendCommand(in, "SET", fmt.Sprint("key", i), strings.Repeat("v", i%300))
@@ -145,7 +145,7 @@ func FuzzReadCommands(f *testing.F) {
 		if fmt.Sprint(err) != fmt.Sprint(err2) || !cmp.Equal(whole, cut) {
 			t.Errorf("whole: %q, %v; in pieces of %d: %q, %v", whole, err, 1+int(step), cut, err2)
 		}
-		if limit := 2*c.n + maxBufSize; cap(r.buf) > limit || cap(r.spans) > limit || cap(r.argSlots) > limit+maxSlots {
+		if limit := 2*c.n + maxBufSize; cap(r.buf) > limit || cap(r.spans) > limit || cap(r.argSlots) > limit+maxPreallocatedArgs {
 			t.Errorf("holds %d bytes, %d spans, %d slots after %d bytes", cap(r.buf), cap(r.spans),
 				cap(r.argSlots), c.n)
 		}

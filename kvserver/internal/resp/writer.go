@@ -41,7 +41,7 @@ func (w *Writer) endLine() {
 }
 
 // writeHeader writes a line that consists of a type byte and a number.
-func (w *Writer) header(kind byte, n int64) {
+func (w *Writer) writeHeader(kind byte, n int64) {
 	w.buf = strconv.AppendInt(append(w.buf, kind), n, 10)
 	w.endLine()
 }
@@ -73,7 +73,7 @@ func (w *Writer) NullArray() { w.writeNull('*') }
 
 func (w *Writer) writeNull(kind byte) {
 	if !w.Version3 {
-		w.header(kind, -1)
+		w.writeHeader(kind, -1)
 		return
 	}
 	w.buf = append(w.buf, '_')
@@ -84,7 +84,7 @@ func (w *Writer) writeNull(kind byte) {
 // elements.
 func (w *Writer) Pairs(n int) {
 	if w.Version3 {
-		w.header('%', int64(n))
+		w.writeHeader('%', int64(n))
 	} else {
 		w.Array(2 * n)
 	}
@@ -93,7 +93,7 @@ func (w *Writer) Pairs(n int) {
 // Set begins an unordered set of n elements. Protocol version 2 has no sets, so it gets an array.
 func (w *Writer) Set(n int) {
 	if w.Version3 {
-		w.header('~', int64(n))
+		w.writeHeader('~', int64(n))
 	} else {
 		w.Array(n)
 	}
@@ -106,16 +106,16 @@ func (w *Writer) Text(s string) {
 		return
 	}
 	const mark = "txt:"
-	w.header('=', int64(len(mark)+len(s)))
+	w.writeHeader('=', int64(len(mark)+len(s)))
 	w.buf = append(append(w.buf, mark...), s...)
 	w.endLine()
 }
 
 // Number writes an integer reply.
-func (w *Writer) Number(n int64) { w.header(':', n) }
+func (w *Writer) Number(n int64) { w.writeHeader(':', n) }
 
 // Array begins an array of n elements.
-func (w *Writer) Array(n int) { w.header('*', int64(n)) }
+func (w *Writer) Array(n int) { w.writeHeader('*', int64(n)) }
 
 // Bulk writes s as a bulk string, which is length-prefixed and may hold any bytes.
 func (w *Writer) Bulk(s string) { writeBulk(w, s) }
