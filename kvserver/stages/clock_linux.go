@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// monotonic reads CLOCK_MONOTONIC, which is Go's monotonic clock.
-func monotonic() int64 {
+// monotonicNS reads CLOCK_MONOTONIC, which is Go's monotonic clock.
+func monotonicNS() int64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {
 		panic(fmt.Sprintf("stages: clock_gettime: %v", err)) // POSIX requires this clock, so the call cannot fail
@@ -17,9 +17,9 @@ func monotonic() int64 {
 	return t.Nano()
 }
 
-// clockOffset returns the offset in nanoseconds that this process's time namespace adds to the host's monotonic clock
+// timeNamespaceOffset returns the offset in nanoseconds that this process's time namespace adds to the host's monotonic clock
 // (see time_namespaces(7)).
-func clockOffset() (int64, error) {
+func timeNamespaceOffset() (int64, error) {
 	b, err := os.ReadFile("/proc/self/timens_offsets")
 	if err != nil { // kernels before 5.6 have no time namespaces
 		return 0, nil

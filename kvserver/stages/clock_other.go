@@ -4,10 +4,10 @@ package stages
 
 import "time"
 
-var started = time.Now()
+var processStart = time.Now()
 
 // monotonicNS returns the nanoseconds since this process started. The clock need not be shared between processes,
 // because traces of several nodes are compared only on Linux.
-func monotonic() int64 { return int64(time.Since(started)) }
+func monotonicNS() int64 { return int64(time.Since(processStart)) }
 
-func clockOffset() (int64, error) { return 0, nil }
+func timeNamespaceOffset() (int64, error) { return 0, nil }

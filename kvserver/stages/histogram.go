@@ -40,7 +40,7 @@ func bucketLowerBound(i int) int64 {
 // math.MaxInt64 if there were so few requests that all of them were recorded anyway.
 func (d *latencyHistogram) takeSlowThreshold() int64 {
 	from := int64(math.MaxInt64)
-	if d.n > requestsPerDrain {
+	if d.n > requestsPerFlush {
 		left := d.n / 100
 		for i := len(d.buckets) - 1; i >= 0; i-- {
 			left -= int(d.buckets[i])

@@ -17,44 +17,44 @@ import (
 // as many again that were slower than the 99th percentile of the previous interval. A few thousand records per second
 // are a sufficient sample, and cost little.
 const (
-	drainInterval      = 50 * time.Millisecond
-	requestsPerDrain   = 200
-	packedSize         = 25        // typical size of a packed record in bytes
-	maxBufferedRecords = 1 << 15   // records beyond this number are dropped and counted as lost
-	maxFileSize        = 512 << 20 // size in bytes above which the file is rotated, replacing the previous old file
+	flushInterval            = 50 * time.Millisecond
+	requestsPerFlush         = 200
+	typicalPackedRecordBytes = 25        // typical size of a packed record in bytes
+	maxBufferedRecords       = 1 << 15   // records beyond this number are dropped and counted as lost
+	maxFileSize              = 512 << 20 // size in bytes above which the file is rotated, replacing the previous old file
 )
 
 // A Recorder buffers trace records and writes them to a file. It is safe for concurrent use, and a nil Recorder
 // discards everything.
 type Recorder struct {
-	base            time.Time // reference time, with a monotonic reading
-	baseHostTime    int64     // the host's monotonic clock at base, in nanoseconds
-	path            string
-	header          []byte // the encoded header line
-	file            *os.File
-	size            int64  // current size of the file in bytes
-	maxSize         int64  // size in bytes above which the file is rotated
-	records         int64  // number of records in the file
-	oldRecords      int64  // number of records in the previous, rotated file
-	out             []byte // encoded records that have not been written yet
-	unwrittenOrLost uint64 // number of records that unwritten either holds or reports as lost
-	pending         int64  // number of records that unwritten holds
-	once            sync.Once
-	stop            chan struct{}
-	done            chan struct{}
-	err             error
+	baseTime         time.Time // reference time, with a monotonic reading
+	baseHostTime     int64     // the host's monotonic clock at base, in nanoseconds
+	path             string
+	header           []byte // the encoded header line
+	file             *os.File
+	fileSize         int64  // current size of the file in bytes
+	maxFileBytes     int64  // size in bytes above which the file is rotated
+	records          int64  // number of records in the file
+	oldRecords       int64  // number of records in the previous, rotated file
+	unwritten        []byte // encoded records that have not been written yet
+	unwrittenOrLost  uint64 // number of records that unwritten either holds or reports as lost
+	unwrittenRecords int64  // number of records that unwritten holds
+	stopOnce         sync.Once
+	stop             chan struct{}
+	done             chan struct{}
+	err              error
 
 	watcherDone chan struct{} // closed when watchStalls has returned
 
-	mu            sync.Mutex
-	buf           []Record
-	spare         []Record
-	quota         int // number of Request records that may still be recorded before the next flush
-	slowQuota     int // number of additional slow Request records that may still be recorded before the next flush
-	slowThreshold int64
-	latencies     latencyHistogram
-	lost          uint64
-	failed        bool
+	mu             sync.Mutex
+	buf            []Record
+	flushBuf       []Record
+	quota          int // number of Request records that may still be recorded before the next flush
+	slowQuota      int // number of additional slow Request records that may still be recorded before the next flush
+	slowThreshold  int64
+	latencies      latencyHistogram
+	lostRecords    uint64
+	rotationFailed bool
 }
 
 // Open returns a Recorder that creates the trace file at path, or appends to it. The caller sets h.Node and h.Members.
@@ -63,16 +63,16 @@ func Open(path string, h Header) (*Recorder, error) {
 		return nil, err
 	}
 	r := &Recorder{
-		base: time.Now(), path: path, maxSize: maxFileSize, stop: make(chan struct{}), done: make(chan struct{}),
+		baseTime: time.Now(), path: path, maxFileBytes: maxFileSize, stop: make(chan struct{}), done: make(chan struct{}),
 		watcherDone: make(chan struct{}),
-		quota:       requestsPerDrain, slowQuota: requestsPerDrain, slowThreshold: math.MaxInt64, buf: make([]Record, 0,
+		quota:       requestsPerFlush, slowQuota: requestsPerFlush, slowThreshold: math.MaxInt64, buf: make([]Record, 0,
 			1024),
 	}
-	offset, err := clockOffset()
+	offset, err := timeNamespaceOffset()
 	if err != nil {
 		return nil, err
 	}
-	r.baseHostTime = monotonicAt(r.base) - offset
+	r.baseHostTime = monotonicAt(r.baseTime) - offset
 	h.Format = stagefile.Packed
 	h.Offset = offset
 	line, err := json.Marshal(h)
@@ -87,7 +87,7 @@ func Open(path string, h Header) (*Recorder, error) {
 		r.file.Close()
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	go r.drain()
+	go r.flushLoop()
 	go func() {
 		defer close(r.watcherDone)
 		_ = r.watchStalls() // fails if the kernel has no schedstat; the trace then has no stall records
@@ -100,9 +100,9 @@ func Open(path string, h Header) (*Recorder, error) {
 func monotonicAt(at time.Time) (ns int64) {
 	best := int64(math.MaxInt64)
 	for range 8 {
-		before := monotonic()
+		before := monotonicNS()
 		since := int64(time.Since(at))
-		after := monotonic()
+		after := monotonicNS()
 		if took := after - before; took < best {
 			best = took
 			ns = before + took/2 - since
@@ -121,8 +121,8 @@ func (r *Recorder) writeHeader() error {
 	if err := r.file.Truncate(end); err != nil {
 		return err
 	}
-	r.size = end
-	r.records = end / packedSize
+	r.fileSize = end
+	r.records = end / typicalPackedRecordBytes
 	return r.write(r.header)
 }
 
@@ -149,11 +149,11 @@ func (r *Recorder) rotate() error {
 
 // write appends b to the file. If it fails, it removes any part of b that was written.
 func (r *Recorder) write(b []byte) error {
-	if _, err := r.file.WriteAt(b, r.size); err != nil {
-		_ = r.file.Truncate(r.size) // the next write may be too short to overwrite the partial data
+	if _, err := r.file.WriteAt(b, r.fileSize); err != nil {
+		_ = r.file.Truncate(r.fileSize) // the next write may be too short to overwrite the partial data
 		return err
 	}
-	r.size += int64(len(b))
+	r.fileSize += int64(len(b))
 	return nil
 }
 
@@ -162,7 +162,7 @@ func (r *Recorder) Now() int64 {
 	if r == nil {
 		return 0
 	}
-	return r.baseHostTime + int64(time.Since(r.base))
+	return r.baseHostTime + int64(time.Since(r.baseTime))
 }
 
 // At converts a [time.Time] with a monotonic reading to a record timestamp.
@@ -170,7 +170,7 @@ func (r *Recorder) At(t time.Time) int64 {
 	if r == nil {
 		return 0
 	}
-	return r.baseHostTime + int64(t.Sub(r.base))
+	return r.baseHostTime + int64(t.Sub(r.baseTime))
 }
 
 // Wants reports whether the caller should record a batch of n requests that took the given number of nanoseconds. slow
@@ -200,17 +200,17 @@ func (r *Recorder) Note(rec *Record) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.buf) >= maxBufferedRecords || r.failed {
-		r.lost++
+	if len(r.buf) >= maxBufferedRecords || r.rotationFailed {
+		r.lostRecords++
 		return
 	}
 	r.buf = append(r.buf, *rec)
 }
 
 // flushLoop periodically writes the buffered records to the file, so that no request waits for a write.
-func (r *Recorder) drain() {
+func (r *Recorder) flushLoop() {
 	defer close(r.done)
-	tick := time.NewTicker(drainInterval)
+	tick := time.NewTicker(flushInterval)
 	defer tick.Stop()
 	for last := false; !last; {
 		select {
@@ -220,12 +220,12 @@ func (r *Recorder) drain() {
 			last = true
 		}
 		r.mu.Lock()
-		r.buf, r.spare = r.spare[:0], r.buf
-		r.quota = requestsPerDrain
-		r.slowQuota = requestsPerDrain
+		r.buf, r.flushBuf = r.flushBuf[:0], r.buf
+		r.quota = requestsPerFlush
+		r.slowQuota = requestsPerFlush
 		r.slowThreshold = r.latencies.takeSlowThreshold()
-		lost := r.lost
-		r.lost = 0
+		lost := r.lostRecords
+		r.lostRecords = 0
 		r.mu.Unlock()
 		if !r.flush(lost) {
 			return
@@ -236,32 +236,32 @@ func (r *Recorder) drain() {
 // flush writes the records in r.flushBuf and any data left from a failed write. It reports whether recording can
 // continue. A failed write does not stop recording, because a node that is out of memory may be able to write later.
 func (r *Recorder) flush(lost uint64) bool {
-	r.out = stagefile.AppendBlock(r.out, r.spare...)
+	r.unwritten = stagefile.AppendBlock(r.unwritten, r.flushBuf...)
 	if lost > 0 {
-		r.out = (&Record{Kind: Lost, Peer: NoPeer, A: lost}).Append(r.out)
+		r.unwritten = (&Record{Kind: Lost, Peer: NoPeer, A: lost}).Append(r.unwritten)
 	}
-	r.unwrittenOrLost = r.unwrittenOrLost + uint64(len(r.spare)) + lost
-	r.pending += int64(len(r.spare))
-	if len(r.out) == 0 {
+	r.unwrittenOrLost = r.unwrittenOrLost + uint64(len(r.flushBuf)) + lost
+	r.unwrittenRecords += int64(len(r.flushBuf))
+	if len(r.unwritten) == 0 {
 		return true
 	}
-	if r.err = r.write(r.out); r.err != nil {
-		if r.pending > maxBufferedRecords {
-			r.out = (&Record{Kind: Lost, Peer: NoPeer, A: r.unwrittenOrLost}).Append(r.out[:0])
-			r.pending = 0
+	if r.err = r.write(r.unwritten); r.err != nil {
+		if r.unwrittenRecords > maxBufferedRecords {
+			r.unwritten = (&Record{Kind: Lost, Peer: NoPeer, A: r.unwrittenOrLost}).Append(r.unwritten[:0])
+			r.unwrittenRecords = 0
 		}
 		return true
 	}
-	r.out = r.out[:0]
+	r.unwritten = r.unwritten[:0]
 	r.unwrittenOrLost = 0
-	r.records += r.pending
-	r.pending = 0
-	if r.size <= r.maxSize {
+	r.records += r.unwrittenRecords
+	r.unwrittenRecords = 0
+	if r.fileSize <= r.maxFileBytes {
 		return true
 	}
 	if r.err = r.rotate(); r.err != nil {
 		r.mu.Lock()
-		r.failed = true
+		r.rotationFailed = true
 		r.mu.Unlock()
 	}
 	return r.err == nil
@@ -272,7 +272,7 @@ func (r *Recorder) Close() error {
 	if r == nil {
 		return nil
 	}
-	r.once.Do(func() { close(r.stop) })
+	r.stopOnce.Do(func() { close(r.stop) })
 	<-r.watcherDone
 	<-r.done
 	if err := r.file.Close(); r.err == nil && !errors.Is(err, os.ErrClosed) {

@@ -27,7 +27,7 @@ func readAll(t *testing.T, b []byte) (nodes []string, recs []Record) {
 	return nodes, recs
 }
 
-func TestRecordsRoundTripAcrossRestartAndTornWrite(t *testing.T) {
+func TestTraceRecordsSurviveRestartAndTornWrite(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notes", "stages.bin")
 	want := []Record{
 		{Kind: Request, Code: 3, Peer: NoPeer, N: 7, A: Hash("k1", []byte("v")), B: 12, T: [9]int64{1, 2, 3, 4, 5, 6, 7, 8, 9}},
@@ -66,7 +66,7 @@ func TestRecordsRoundTripAcrossRestartAndTornWrite(t *testing.T) {
 }
 
 func TestRecorderSamplesFirstAndSlowestRequests(t *testing.T) {
-	r := &Recorder{quota: requestsPerDrain, slowQuota: requestsPerDrain, slowThreshold: math.MaxInt64}
+	r := &Recorder{quota: requestsPerFlush, slowQuota: requestsPerFlush, slowThreshold: math.MaxInt64}
 	ask := func(took int64, n int) (kept, slow int) {
 		for range n {
 			k, s := r.Wants(took, 1)
@@ -79,21 +79,21 @@ func TestRecorderSamplesFirstAndSlowestRequests(t *testing.T) {
 		}
 		return kept, slow
 	}
-	if kept, slow := ask(1e6, 3*requestsPerDrain); kept != requestsPerDrain || slow != 0 {
+	if kept, slow := ask(1e6, 3*requestsPerFlush); kept != requestsPerFlush || slow != 0 {
 		t.Errorf("%d kept, %d of them as slow", kept, slow)
 	}
 	// Together with the next line, this makes more than 1% of the requests (7 of about 600) take 20 ms or longer.
 	ask(50e6, 2)
 	ask(20e6, 5)
-	r.quota, r.slowQuota, r.slowThreshold = requestsPerDrain, requestsPerDrain, r.latencies.takeSlowThreshold()
+	r.quota, r.slowQuota, r.slowThreshold = requestsPerFlush, requestsPerFlush, r.latencies.takeSlowThreshold()
 	if r.slowThreshold > 20e6 || r.slowThreshold < 17e6 {
 		t.Errorf("slow from %d ns, want a little under 20 ms", r.slowThreshold)
 	}
-	ask(1e6, requestsPerDrain)
+	ask(1e6, requestsPerFlush)
 	if kept, _ := ask(1e6, 100); kept != 0 {
 		t.Errorf("%d more kept, and they were not slow", kept)
 	}
-	if kept, slow := ask(30e6, 2*requestsPerDrain); kept != requestsPerDrain || slow != requestsPerDrain {
+	if kept, slow := ask(30e6, 2*requestsPerFlush); kept != requestsPerFlush || slow != requestsPerFlush {
 		t.Errorf("%d slow ones kept, %d marked", kept, slow)
 	}
 	if r.latencies.takeSlowThreshold(); r.latencies.takeSlowThreshold() != math.MaxInt64 {
@@ -112,7 +112,7 @@ func TestBucketLowerBoundIsWithinAnEighthOfValue(t *testing.T) {
 	}
 }
 
-func TestRotationDropsOldestRecordsAndReportsThemLost(t *testing.T) {
+func TestFileRotationDropsOldestRecordsAndReportsThemLost(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "stages.bin")
 	r, err := Open(path, Header{Node: "n1"})
 	if err != nil {
@@ -129,7 +129,7 @@ func TestRotationDropsOldestRecordsAndReportsThemLost(t *testing.T) {
 	}
 	for part := range uint64(3) {
 		for i := range uint64(4) {
-			if r.spare = []Record{{Kind: Store, A: 10*part + i}}; !r.flush(0) {
+			if r.flushBuf = []Record{{Kind: Store, A: 10*part + i}}; !r.flush(0) {
 				t.Fatal(r.err)
 			}
 		}
@@ -162,8 +162,8 @@ func TestRotationDropsOldestRecordsAndReportsThemLost(t *testing.T) {
 func TestRecorderCountsAndReportsLostRecords(t *testing.T) {
 	full := &Recorder{buf: make([]Record, maxBufferedRecords)}
 	full.Note(&Record{Kind: Store})
-	if full.lost != 1 || len(full.buf) != maxBufferedRecords {
-		t.Errorf("%d lost, %d kept", full.lost, len(full.buf))
+	if full.lostRecords != 1 || len(full.buf) != maxBufferedRecords {
+		t.Errorf("%d lost, %d kept", full.lostRecords, len(full.buf))
 	}
 	path := filepath.Join(t.TempDir(), "stages.bin")
 	r, err := Open(path, Header{Node: "n1"})
@@ -171,7 +171,7 @@ func TestRecorderCountsAndReportsLostRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.mu.Lock()
-	r.lost = 5
+	r.lostRecords = 5
 	r.mu.Unlock()
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
@@ -203,9 +203,9 @@ func TestRecorderContinuesAfterFailedWrite(t *testing.T) {
 		{2, []Record{{Kind: Store}, {Kind: Store}, {Kind: Apply}}},
 		{maxBufferedRecords + 1, []Record{{Kind: Lost, Peer: NoPeer, A: maxBufferedRecords + 1}, {Kind: Apply}}},
 	} {
-		r := &Recorder{file: full, maxSize: maxFileSize, header: []byte("{\"format\":\"" + Format + "\"}\n"), spare: make([]Record, tt.failed)}
-		for i := range r.spare {
-			r.spare[i].Kind = Store
+		r := &Recorder{file: full, maxFileBytes: maxFileSize, header: []byte("{\"format\":\"" + Format + "\"}\n"), flushBuf: make([]Record, tt.failed)}
+		for i := range r.flushBuf {
+			r.flushBuf[i].Kind = Store
 		}
 		if !r.flush(0) || r.err == nil {
 			t.Fatal("a full disk did not fail, or ended the notes")
@@ -214,7 +214,7 @@ func TestRecorderContinuesAfterFailedWrite(t *testing.T) {
 		if err := errors.Join(file.Truncate(0), r.writeHeader()); err != nil {
 			t.Fatal(err)
 		}
-		r.spare = []Record{{Kind: Apply}}
+		r.flushBuf = []Record{{Kind: Apply}}
 		if !r.flush(0) || r.err != nil {
 			t.Fatal(r.err)
 		}

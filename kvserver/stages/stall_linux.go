@@ -21,14 +21,14 @@ const (
 	// blocked in the kernel. The watcher therefore uses slowPollInterval until some wakeups have been late.
 	fastPollInterval = 4 * time.Millisecond // short enough to detect every stall of 5 ms
 	slowPollInterval = 20 * time.Millisecond
-	minStall         = int64(300 * time.Microsecond)
+	minStallNS       = int64(300 * time.Microsecond)
 	// The watcher uses fastPollInterval for fastPollDuration after its accumulated lateness has exceeded
 	// latenessThreshold. The accumulated lateness decays by one eighth per wakeup.
 	latenessThreshold = int64(8 * time.Millisecond)
 	fastPollDuration  = int64(time.Second)
 	// Go's runtime preempts a goroutine after 10 ms. If the watcher got no processor for longer than that, and the
 	// process used almost no CPU time meanwhile, then the whole process was stopped.
-	minStoppedStall = int64(12 * time.Millisecond)
+	minStoppedStallNS = int64(12 * time.Millisecond)
 )
 
 // watchStalls records the stalls of this process (see [Still]) until the recorder is closed.
@@ -50,7 +50,7 @@ func (r *Recorder) watchStalls() error {
 		return err
 	}
 	defer sched.Close()
-	waited, err := runDelay(int(sched.Fd()))
+	waited, err := readRunQueueDelay(int(sched.Fd()))
 	if err != nil {
 		return err
 	}
@@ -70,8 +70,8 @@ func (r *Recorder) watchStalls() error {
 	// last is when the thread last ran. No stall is recorded before that time, so that no period is recorded twice.
 	last := due
 	used := processCPUTime()
-	gc := gcPauses{}
-	gc.longest()
+	gc := gcPauseTracker{}
+	gc.longestSinceLastCall()
 	var buf [8]byte
 	for closed := false; !closed; {
 		select {
@@ -87,14 +87,14 @@ func (r *Recorder) watchStalls() error {
 		now := r.Now()
 		expirations := int64(binary.NativeEndian.Uint64(buf[:]))
 		before := waited
-		if waited, err = runDelay(int(sched.Fd())); err != nil {
+		if waited, err = readRunQueueDelay(int(sched.Fd())); err != nil {
 			return err
 		}
 		usedBefore := used
 		used = processCPUTime()
-		if now-max(due, last) >= minStall {
+		if now-max(due, last) >= minStallNS {
 			for _, s := range classifyStall(max(due, last), now, waited-before, due+(expirations-1)*interval,
-				used-usedBefore, gc.longest) {
+				used-usedBefore, gc.longestSinceLastCall) {
 				r.Note(&s)
 			}
 		}
@@ -123,7 +123,7 @@ func (r *Recorder) watchStalls() error {
 func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64) (out []Record) {
 	add := func(code uint8, until int64) {
 		until = min(until, now)
-		if until-due >= minStall {
+		if until-due >= minStallNS {
 			out = append(out, Record{
 				Kind: Still, Code: code, Peer: NoPeer,
 				T: [9]int64{StillFrom: due, StillUntil: until},
@@ -136,12 +136,12 @@ func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64
 	if stopped {
 		add(Stopped, lastExpiry)
 	}
-	if now-due >= minStall {
+	if now-due >= minStallNS {
 		code := uint8(Busy)
 		switch left := now - due; {
 		case gcPause() >= left/2:
 			code = Collecting
-		case (stopped || left >= minStoppedStall) && used < left/4:
+		case (stopped || left >= minStoppedStallNS) && used < left/4:
 			// the process was stopped after the timer's last expiration
 			code = Stopped
 		}
@@ -163,7 +163,7 @@ func processCPUTime() int64 {
 
 // readRunQueueDelay returns how long a thread has waited for a CPU so far, in nanoseconds. That is the second field of
 // its schedstat file, fd. The read does not block, so a raw system call is safe.
-func runDelay(fd int) (int64, error) {
+func readRunQueueDelay(fd int) (int64, error) {
 	var buf [80]byte
 	n, _, errno := unix.RawSyscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&buf)),
 		uintptr(len(buf)), 0, 0, 0)
@@ -184,14 +184,14 @@ func runDelay(fd int) (int64, error) {
 }
 
 // A gcPauseTracker follows the runtime's histogram of garbage collection pauses.
-type gcPauses struct {
+type gcPauseTracker struct {
 	sample [1]metrics.Sample
 	counts []uint64
 }
 
 // longestSinceLastCall returns a lower bound, in nanoseconds, for the longest pause that has ended since the previous
 // call.
-func (p *gcPauses) longest() int64 {
+func (p *gcPauseTracker) longestSinceLastCall() int64 {
 	p.sample[0].Name = "/sched/pauses/total/gc:seconds"
 	metrics.Read(p.sample[:])
 	if p.sample[0].Value.Kind() != metrics.KindFloat64Histogram {

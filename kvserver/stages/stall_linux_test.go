@@ -13,15 +13,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestClassifyStall(t *testing.T) {
+func TestClassifyStallSplitsSchedulingDelayByCause(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	stall := func(code uint8, from, until int64) Record {
 		return Record{Kind: Still, Code: code, Peer: NoPeer, T: [9]int64{StillFrom: from * ms, StillUntil: until * ms}}
 	}
 	for _, tt := range []struct {
-		name                                string
-		now, noCPU, kernel, used, collected int64 // all in ms; now and lastExpiry count from the due time of 100 ms
-		want                                []Record
+		name                                    string
+		now, noCPU, lastExpiry, used, collected int64 // all in ms; now and lastExpiry count from the due time of 100 ms
+		want                                    []Record
 	}{
 		{"a busy CPU", 7, 7, 6, 0, 0, []Record{stall(NoCPU, 100, 107)}},
 		{"stopped", 50, 0, 50, 0, 0, []Record{stall(Stopped, 100, 150)}},
@@ -31,7 +31,7 @@ func TestClassifyStall(t *testing.T) {
 		{"other goroutines for long", 50, 0, 0, 49, 0, []Record{stall(Busy, 100, 150)}},
 		{"one after the other", 60, 10, 40, 0, 15, []Record{stall(NoCPU, 100, 110), stall(Stopped, 110, 140), stall(Collecting, 140, 160)}},
 	} {
-		got := classifyStall(100*ms, (100+tt.now)*ms, tt.noCPU*ms, (100+tt.kernel)*ms, tt.used*ms,
+		got := classifyStall(100*ms, (100+tt.now)*ms, tt.noCPU*ms, (100+tt.lastExpiry)*ms, tt.used*ms,
 			func() int64 { return tt.collected * ms })
 		if d := cmp.Diff(tt.want, got); d != "" {
 			t.Errorf("%s: %s", tt.name, d)
@@ -39,9 +39,9 @@ func TestClassifyStall(t *testing.T) {
 	}
 }
 
-// TestRecorderDetectsSIGSTOP stops a child process that has a Recorder for one second, and expects Stopped records in
+// TestRecorderRecordsStallWhenProcessGetsSIGSTOP stops a child process that has a Recorder for one second, and expects Stopped records in
 // its trace.
-func TestRecorderDetectsSIGSTOP(t *testing.T) {
+func TestRecorderRecordsStallWhenProcessGetsSIGSTOP(t *testing.T) {
 	const file, length = "STAGES_TEST_FILE", time.Second
 	if path := os.Getenv(file); path != "" {
 		r, err := Open(path, Header{Node: "n1"})
