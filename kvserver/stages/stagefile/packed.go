@@ -64,37 +64,37 @@ func AppendBlock(b []byte, records ...Record) []byte {
 var errDamagedBlock = errors.New("damaged block")
 
 // A varintReader reads varints. Past the end of its input it returns zeros and sets truncated.
-type unpacker struct {
-	b     []byte
-	i     int
-	short bool
+type varintReader struct {
+	buf       []byte
+	pos       int
+	truncated bool
 }
 
-func (u *unpacker) uvarint() (v uint64) {
-	for shift := 0; u.i < len(u.b); shift += 7 {
-		c := u.b[u.i]
-		u.i++
+func (u *varintReader) uvarint() (v uint64) {
+	for shift := 0; u.pos < len(u.buf); shift += 7 {
+		c := u.buf[u.pos]
+		u.pos++
 		v |= uint64(c&0x7f) << (shift & 63)
 		if c < 0x80 {
 			return v
 		}
 	}
-	u.short = true
+	u.truncated = true
 	return 0
 }
 
-func (u *unpacker) varint() int64 {
+func (u *varintReader) varint() int64 {
 	v := u.uvarint()
 	return int64(v>>1) ^ -int64(v&1)
 }
 
 // decodeBlock decodes the records of a block into r, one at a time, and calls each after every record.
-func unpack(block []byte, r *Record, each func()) error {
-	u := unpacker{b: block}
+func decodeBlock(block []byte, r *Record, each func()) error {
+	u := varintReader{buf: block}
 	var index uint64
 	var at int64
-	for u.i < len(block) {
-		head := block[u.i:]
+	for u.pos < len(block) {
+		head := block[u.pos:]
 		if len(head) < 4 {
 			return errDamagedBlock
 		}
@@ -102,15 +102,15 @@ func unpack(block []byte, r *Record, each func()) error {
 		if r.Kind == 0 || r.Kind >= kindLimit {
 			return fmt.Errorf("unknown record kind %d", head[0])
 		}
-		u.i += 4
+		u.pos += 4
 		r.N = uint32(u.uvarint())
 		if r.Kind != Request {
 			index += uint64(u.varint())
 			r.A = index
 		} else {
-			u.i += 8
-			if u.i <= len(block) {
-				r.A = binary.LittleEndian.Uint64(block[u.i-8:])
+			u.pos += 8
+			if u.pos <= len(block) {
+				r.A = binary.LittleEndian.Uint64(block[u.pos-8:])
 			}
 		}
 		index += uint64(u.varint())
@@ -123,7 +123,7 @@ func unpack(block []byte, r *Record, each func()) error {
 			at += u.varint()
 			r.T[bits.TrailingZeros64(set)] = at
 		}
-		if u.short {
+		if u.truncated {
 			return errDamagedBlock
 		}
 		each()

@@ -250,7 +250,7 @@ func readRecords(r io.Reader, each func(*Header, *Record)) (validLen int64, err 
 				return validLen, nil
 			}
 			if err == nil && each != nil {
-				err = unpack(block[blockHeaderSize:], &rec, func() { each(h, &rec) })
+				err = decodeBlock(block[blockHeaderSize:], &rec, func() { each(h, &rec) })
 			}
 			if err != nil {
 				return validLen, fmt.Errorf("block at byte %d: %w", validLen, err)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestReadRejectsInvalidFiles(t *testing.T) {
+func TestReadRejectsInvalidTraceFiles(t *testing.T) {
 	for name, b := range map[string]string{
 		"no header":           string((&Record{Kind: Store}).Append(nil)),
 		"another format":      "{\"format\":\"x/1\"}\n",
