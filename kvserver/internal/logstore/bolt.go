@@ -19,10 +19,10 @@ import (
 // append-only. Every StoreLogs is one transaction with two fdatasyncs. raft-boltdb is not used because its release
 // 2.3.1 does not build together with raft 1.8.0, which needs a go-metrics without /compat.
 type boltLog struct {
-	path    string
-	dbMu    sync.RWMutex // guards db, which Defragment replaces
-	db      *bbolt.DB
-	renamed atomic.Bool // set by Defragment until the directory has been synced, which must precede the next write
+	path         string
+	dbMu         sync.RWMutex // guards db, which Defragment replaces
+	db           *bbolt.DB
+	needsDirSync atomic.Bool // set by Defragment until the directory has been synced, which must precede the next write
 }
 
 var (
@@ -83,7 +83,7 @@ func (b *boltLog) boundaryIndex(seek func(*bbolt.Cursor) (k, v []byte)) (index u
 // GetLog implements [raft.LogStore].
 func (b *boltLog) GetLog(index uint64, l *raft.Log) error {
 	return b.view(func(tx *bbolt.Tx) error {
-		v := tx.Bucket(logBucket).Get(indexKey(index))
+		v := tx.Bucket(logBucket).Get(encodeUint64(index))
 		if v == nil {
 			return raft.ErrLogNotFound
 		}
@@ -112,7 +112,7 @@ func (b *boltLog) replace(from uint64, logs []*raft.Log) error {
 		}
 		bucket.FillPercent = 0.9 // entries are appended in key order, so pages can be filled almost completely
 		for _, l := range logs {
-			if err := bucket.Put(indexKey(l.Index), encodeLog(l)); err != nil {
+			if err := bucket.Put(encodeUint64(l.Index), encodeLog(l)); err != nil {
 				return err
 			}
 		}
@@ -129,7 +129,7 @@ func deleteRange(bucket *bbolt.Bucket, first, last uint64) error {
 	c := bucket.Cursor()
 	// Deleting through the cursor may skip keys, so collect the keys first.
 	var keys [][]byte
-	for k, _ := c.Seek(indexKey(first)); k != nil && binary.BigEndian.Uint64(k) <= last; k, _ = c.Next() {
+	for k, _ := c.Seek(encodeUint64(first)); k != nil && binary.BigEndian.Uint64(k) <= last; k, _ = c.Next() {
 		keys = append(keys, k)
 	}
 	for _, k := range keys {
@@ -159,7 +159,7 @@ func (b *boltLog) Get(key []byte) (value []byte, err error) {
 }
 
 // SetUint64 implements [raft.StableStore].
-func (b *boltLog) SetUint64(key []byte, value uint64) error { return b.Set(key, indexKey(value)) }
+func (b *boltLog) SetUint64(key []byte, value uint64) error { return b.Set(key, encodeUint64(value)) }
 
 // GetUint64 implements [raft.StableStore].
 func (b *boltLog) GetUint64(key []byte) (uint64, error) {
@@ -174,7 +174,7 @@ func (b *boltLog) GetUint64(key []byte) (uint64, error) {
 }
 
 // encodeUint64 encodes a number in big-endian order, so that bbolt sorts keys by their value.
-func indexKey(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }
+func encodeUint64(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }
 
 // encodeLog encodes an entry as its type, its term, its append time (Unix nanoseconds, 0 if unset), its length-prefixed
 // extensions and its data. The index is not included because it is the bbolt key.

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestBoltLogMatchesRaftInmemStore applies the same operations to a boltLog and to Raft's in-memory store, and compares
+// TestBoltLogBehavesLikeRaftInMemoryStore applies the same operations to a boltLog and to Raft's in-memory store, and compares
 // their entries.
-func TestBoltLogMatchesRaftInmemStore(t *testing.T) {
+func TestBoltLogBehavesLikeRaftInMemoryStore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	b, err := openBolt(path)
 	if err != nil {

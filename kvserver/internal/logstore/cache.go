@@ -15,13 +15,13 @@ type Cache struct {
 	signalBytes          uint64        // [Cache.Grown] is signaled each time the log has grown by this many bytes
 	Grown                chan struct{} // signaled when the log has grown enough that its size should be checked
 
-	mu           sync.RWMutex
-	newest       []*raft.Log // the cached entries, with consecutive indexes
-	bytes        int         // total size of the data of the cached entries
-	first        uint64      // index of the first entry whose size is known
-	base         uint64      // cumulative size in bytes of the entries before firstSizedIndex
-	total        []uint64    // element i is the log's size in bytes up to and including entry firstSizedIndex+i
-	lastSignaled uint64      // the cumulative size when [Cache.Grown] was last signaled
+	mu                sync.RWMutex
+	recentEntries     []*raft.Log // the cached entries, with consecutive indexes
+	cachedBytes       int         // total size of the data of the cached entries
+	firstSizedIndex   uint64      // index of the first entry whose size is known
+	baseBytes         uint64      // cumulative size in bytes of the entries before firstSizedIndex
+	cumulativeBytes   []uint64    // element i is the log's size in bytes up to and including entry firstSizedIndex+i
+	lastSignaledBytes uint64      // the cumulative size when [Cache.Grown] was last signaled
 }
 
 // NewCache returns a Cache that holds at most maxEntries entries and maxBytes bytes of store. It signals [Cache.Grown]
@@ -48,19 +48,19 @@ func (c *Cache) StoreLogs(logs []*raft.Log) error {
 	defer c.mu.Unlock()
 	c.forgetFrom(logs[0].Index)
 	for _, l := range logs {
-		c.newest = append(c.newest, l)
-		c.bytes += len(l.Data)
+		c.recentEntries = append(c.recentEntries, l)
+		c.cachedBytes += len(l.Data)
 		c.recordSize(l)
 	}
 	drop := 0
-	for drop < len(c.newest) && (len(c.newest)-drop > c.maxEntries || c.bytes > c.maxBytes) {
-		c.bytes -= len(c.newest[drop].Data)
-		c.newest[drop] = nil
+	for drop < len(c.recentEntries) && (len(c.recentEntries)-drop > c.maxEntries || c.cachedBytes > c.maxBytes) {
+		c.cachedBytes -= len(c.recentEntries[drop].Data)
+		c.recentEntries[drop] = nil
 		drop++
 	}
-	c.newest = c.newest[drop:]
-	if end := c.total[len(c.total)-1]; end-c.lastSignaled >= c.signalBytes {
-		c.lastSignaled = end
+	c.recentEntries = c.recentEntries[drop:]
+	if end := c.cumulativeBytes[len(c.cumulativeBytes)-1]; end-c.lastSignaledBytes >= c.signalBytes {
+		c.lastSignaledBytes = end
 		select {
 		case c.Grown <- struct{}{}:
 		default:
@@ -72,45 +72,45 @@ func (c *Cache) StoreLogs(logs []*raft.Log) error {
 // forgetFrom drops the cached entries and the recorded sizes whose index is at least from, because new entries replace
 // them.
 func (c *Cache) forgetFrom(from uint64) {
-	for n := len(c.newest); n > 0 && c.newest[n-1].Index >= from; n-- {
-		c.bytes -= len(c.newest[n-1].Data)
-		c.newest[n-1] = nil
-		c.newest = c.newest[:n-1]
+	for n := len(c.recentEntries); n > 0 && c.recentEntries[n-1].Index >= from; n-- {
+		c.cachedBytes -= len(c.recentEntries[n-1].Data)
+		c.recentEntries[n-1] = nil
+		c.recentEntries = c.recentEntries[:n-1]
 	}
-	if n := len(c.newest); n > 0 && c.newest[n-1].Index != from-1 {
-		c.newest = nil
-		c.bytes = 0
+	if n := len(c.recentEntries); n > 0 && c.recentEntries[n-1].Index != from-1 {
+		c.recentEntries = nil
+		c.cachedBytes = 0
 	}
-	switch end := c.first + uint64(len(c.total)); {
-	case from <= c.first || from > end:
-		c.first = from
-		c.base = 0
-		c.total = nil
-		c.lastSignaled = 0
+	switch end := c.firstSizedIndex + uint64(len(c.cumulativeBytes)); {
+	case from <= c.firstSizedIndex || from > end:
+		c.firstSizedIndex = from
+		c.baseBytes = 0
+		c.cumulativeBytes = nil
+		c.lastSignaledBytes = 0
 	default:
-		c.total = c.total[:from-c.first]
-		c.lastSignaled = min(c.lastSignaled, c.total[len(c.total)-1])
+		c.cumulativeBytes = c.cumulativeBytes[:from-c.firstSizedIndex]
+		c.lastSignaledBytes = min(c.lastSignaledBytes, c.cumulativeBytes[len(c.cumulativeBytes)-1])
 	}
 }
 
 // recordSize appends the size of l to c.cumulativeBytes. l must directly follow the last recorded entry.
 func (c *Cache) recordSize(l *raft.Log) {
-	before := c.base
-	if n := len(c.total); n > 0 {
-		before = c.total[n-1]
+	before := c.baseBytes
+	if n := len(c.cumulativeBytes); n > 0 {
+		before = c.cumulativeBytes[n-1]
 	}
-	c.total = append(c.total, before+uint64(len(l.Data))+32) // 32 bytes account for the log's per-entry overhead
+	c.cumulativeBytes = append(c.cumulativeBytes, before+uint64(len(l.Data))+32) // 32 bytes account for the log's per-entry overhead
 }
 
 // GetLog implements [raft.LogStore].
 func (c *Cache) GetLog(i uint64, l *raft.Log) error {
 	c.mu.RLock()
-	if n := len(c.newest); n > 0 && i >= c.newest[0].Index && i <= c.newest[n-1].Index {
-		*l = *c.newest[i-c.newest[0].Index]
+	if n := len(c.recentEntries); n > 0 && i >= c.recentEntries[0].Index && i <= c.recentEntries[n-1].Index {
+		*l = *c.recentEntries[i-c.recentEntries[0].Index]
 		c.mu.RUnlock()
 		return nil
 	}
-	known := len(c.total) > 0 && i >= c.first && i < c.first+uint64(len(c.total))
+	known := len(c.cumulativeBytes) > 0 && i >= c.firstSizedIndex && i < c.firstSizedIndex+uint64(len(c.cumulativeBytes))
 	c.mu.RUnlock()
 	err := c.LogStore.GetLog(i, l)
 	if err == nil && !known {
@@ -124,11 +124,11 @@ func (c *Cache) GetLog(i uint64, l *raft.Log) error {
 func (c *Cache) recordExistingSize(l *raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch n := uint64(len(c.total)); {
-	case n == 0 || (n == 1 && l.Index < c.first):
-		c.first = l.Index
-		c.total = nil
-	case l.Index != c.first+n:
+	switch n := uint64(len(c.cumulativeBytes)); {
+	case n == 0 || (n == 1 && l.Index < c.firstSizedIndex):
+		c.firstSizedIndex = l.Index
+		c.cumulativeBytes = nil
+	case l.Index != c.firstSizedIndex+n:
 		return
 	}
 	c.recordSize(l)
@@ -137,13 +137,13 @@ func (c *Cache) recordExistingSize(l *raft.Log) {
 // DeleteRange implements [raft.LogStore].
 func (c *Cache) DeleteRange(from, to uint64) error {
 	c.mu.Lock()
-	c.newest = nil
-	c.bytes = 0
-	if end := c.first + uint64(len(c.total)); from <= c.first && c.first <= to && to < end-1 {
-		n := to - c.first + 1
-		c.first = to + 1
-		c.base = c.total[n-1]
-		c.total = append([]uint64(nil), c.total[n:]...)
+	c.recentEntries = nil
+	c.cachedBytes = 0
+	if end := c.firstSizedIndex + uint64(len(c.cumulativeBytes)); from <= c.firstSizedIndex && c.firstSizedIndex <= to && to < end-1 {
+		n := to - c.firstSizedIndex + 1
+		c.firstSizedIndex = to + 1
+		c.baseBytes = c.cumulativeBytes[n-1]
+		c.cumulativeBytes = append([]uint64(nil), c.cumulativeBytes[n:]...)
 	}
 	c.mu.Unlock()
 	return c.LogStore.DeleteRange(from, to)
@@ -153,14 +153,14 @@ func (c *Cache) DeleteRange(from, to uint64) error {
 func (c *Cache) BytesAfter(i uint64) uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	n := len(c.total)
+	n := len(c.cumulativeBytes)
 	switch {
-	case n == 0 || i >= c.first+uint64(n):
+	case n == 0 || i >= c.firstSizedIndex+uint64(n):
 		return 0
-	case i < c.first:
-		return c.total[n-1] - c.base
+	case i < c.firstSizedIndex:
+		return c.cumulativeBytes[n-1] - c.baseBytes
 	}
-	return c.total[n-1] - c.total[i-c.first]
+	return c.cumulativeBytes[n-1] - c.cumulativeBytes[i-c.firstSizedIndex]
 }
 
 // IndexWithin returns the lowest index such that the entries after it take at most the given number of bytes. It
@@ -168,9 +168,9 @@ func (c *Cache) BytesAfter(i uint64) uint64 {
 func (c *Cache) IndexWithin(bytes uint64) uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	n := len(c.total)
-	if n == 0 || c.total[n-1]-c.base <= bytes {
+	n := len(c.cumulativeBytes)
+	if n == 0 || c.cumulativeBytes[n-1]-c.baseBytes <= bytes {
 		return 0
 	}
-	return c.first + uint64(sort.Search(n-1, func(i int) bool { return c.total[n-1]-c.total[i] <= bytes }))
+	return c.firstSizedIndex + uint64(sort.Search(n-1, func(i int) bool { return c.cumulativeBytes[n-1]-c.cumulativeBytes[i] <= bytes }))
 }

@@ -43,12 +43,12 @@ func TestCacheTracksLogSizeInBytes(t *testing.T) {
 		}
 		last = logs[len(logs)-1].Index
 		held := 0
-		for _, l := range c.newest {
+		for _, l := range c.recentEntries {
 			held += len(l.Data)
 		}
-		if held != c.bytes || held > 5000 || len(c.newest) > 20 {
+		if held != c.cachedBytes || held > 5000 || len(c.recentEntries) > 20 {
 			t.Fatalf("round %d: %d entries of %d bytes are in memory, counted as %d; want 20 and 5000 at most", round,
-				len(c.newest), held, c.bytes)
+				len(c.recentEntries), held, c.cachedBytes)
 		}
 		first, _ = mem.FirstIndex()
 		sum := uint64(0)

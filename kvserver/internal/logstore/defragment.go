@@ -19,13 +19,13 @@ type File interface {
 
 // FileOf returns a log that [Open] returned as a [File], or nil if the log is a WAL, which has many files.
 func FileOf(s Store) File {
-	f, _ := s.(*deferredTruncation).rewritable.(File)
+	f, _ := s.(*deferredTruncation).suffixReplacer.(File)
 	return f
 }
 
 // defragmentSuffix ends the name of the copy that Defragment builds. A crash may leave the copy behind, and it is never
 // read.
-const copySuffix = ".defragment"
+const defragmentSuffix = ".defragment"
 
 // Stat implements [File].
 func (b *boltLog) Stat() (fs.FileInfo, error) { return os.Stat(b.path) }
@@ -34,7 +34,7 @@ func (b *boltLog) Stat() (fs.FileInfo, error) { return os.Stat(b.path) }
 func (b *boltLog) Defragment() error {
 	b.dbMu.Lock()
 	defer b.dbMu.Unlock()
-	path := b.path + copySuffix
+	path := b.path + defragmentSuffix
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -50,18 +50,18 @@ func (b *boltLog) Defragment() error {
 	}
 	old := b.db
 	b.db = db
-	b.renamed.Store(true)
+	b.needsDirSync.Store(true)
 	return errors.Join(b.syncRename(), old.Close())
 }
 
 // syncRename makes the file's new name durable. Until then, a power loss would bring back the old file.
 func (b *boltLog) syncRename() error {
-	if !b.renamed.Load() {
+	if !b.needsDirSync.Load() {
 		return nil
 	}
 	err := syncDir(filepath.Dir(b.path))
 	if err == nil {
-		b.renamed.Store(false)
+		b.needsDirSync.Store(false)
 	}
 	return err
 }

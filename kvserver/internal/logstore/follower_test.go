@@ -19,14 +19,14 @@ func (noopFSM) Apply(*raft.Log) any                 { return nil }
 func (noopFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
 func (noopFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
-// A follower is node "f" of a three-node cluster. The test acts as its peers "a" and "b".
-type follower struct {
+// A testFollower is node "f" of a three-node cluster. The test acts as its peers "a" and "b".
+type testFollower struct {
 	t     *testing.T
 	raft  *raft.Raft
 	peers *raft.InmemTransport
 }
 
-func startFollower(t *testing.T, logs raft.LogStore, stable raft.StableStore) follower {
+func startFollower(t *testing.T, logs raft.LogStore, stable raft.StableStore) testFollower {
 	t.Helper()
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = "f", hclog.NewNullLogger()
@@ -48,7 +48,7 @@ func startFollower(t *testing.T, logs raft.LogStore, stable raft.StableStore) fo
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.Shutdown().Error() })
-	return follower{t, r, peers}
+	return testFollower{t, r, peers}
 }
 
 func rpcHeaderFrom(id string) raft.RPCHeader {
@@ -56,7 +56,7 @@ func rpcHeaderFrom(id string) raft.RPCHeader {
 }
 
 // sendAppendEntries sends the follower an AppendEntries request from leader id, with entries that follow index prev.
-func (f follower) append(id string, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
+func (f testFollower) sendAppendEntries(id string, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: rpcHeaderFrom(id), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm,
 		Entries: logs,
@@ -67,8 +67,8 @@ func (f follower) append(id string, term, prev, prevTerm uint64, logs ...*raft.L
 	return resp
 }
 
-// vote requests a vote for a candidate whose log ends at index 1.
-func (f follower) vote(id string, term uint64) (resp raft.RequestVoteResponse) {
+// requestVote requests a vote for a candidate whose log ends at index 1.
+func (f testFollower) requestVote(id string, term uint64) (resp raft.RequestVoteResponse) {
 	req := &raft.RequestVoteRequest{RPCHeader: rpcHeaderFrom(id), Term: term, LastLogIndex: 1, LastLogTerm: 1}
 	if err := f.peers.RequestVote("f", "f", req, &resp); err != nil {
 		f.t.Error(err)
@@ -101,9 +101,9 @@ func (s *failingBolt) replace(from uint64, logs []*raft.Log) error {
 	return s.boltLog.replace(from, logs)
 }
 
-// TestFollowerRecoversFromFailedLogReplacement makes the disk fail while a follower replaces the entries of a deposed
+// TestFollowerRecoversFromDiskFailureWhileReplacingLogEntries makes the disk fail while a follower replaces the entries of a deposed
 // leader. The follower must keep the old entries, and accept the new ones once the disk has recovered.
-func TestFollowerRecoversFromFailedLogReplacement(t *testing.T) {
+func TestFollowerRecoversFromDiskFailureWhileReplacingLogEntries(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run(log, func(t *testing.T) {
 			var store Store
@@ -123,16 +123,16 @@ func TestFollowerRecoversFromFailedLogReplacement(t *testing.T) {
 					t.Fatal(err)
 				}
 				s := &failingBolt{boltLog: b}
-				store, setFailing = deferTruncation(s), s.failing.Store
+				store, setFailing = newDeferredTruncation(s), s.failing.Store
 			}
 			defer store.Close()
 			n := startFollower(t, store, store)
 			defer func() { n.raft.Shutdown().Error() }() // stop Raft before its log is closed
-			if resp := n.append("b", 2, 1, 1, makeLogs(2, 10, 2)...); !resp.Success {
+			if resp := n.sendAppendEntries("b", 2, 1, 1, makeLogs(2, 10, 2)...); !resp.Success {
 				t.Fatalf("entries of term 2: %+v", resp)
 			}
 			setFailing(true)
-			if resp := n.append("a", 3, 5, 2, makeLogs(6, 7, 3)...); resp.Success {
+			if resp := n.sendAppendEntries("a", 3, 5, 2, makeLogs(6, 7, 3)...); resp.Success {
 				t.Fatal("entries were accepted that a sick disk did not take")
 			}
 			if err := (entryTerms{1, 2, 2, 2, 2, 2, 2, 2, 2, 2}).check(store); err != nil {
@@ -140,7 +140,7 @@ func TestFollowerRecoversFromFailedLogReplacement(t *testing.T) {
 			}
 			setFailing(false)
 			eventually(t, "entries of term 3",
-				func() bool { return n.append("a", 3, 5, 2, makeLogs(6, 7, 3)...).Success })
+				func() bool { return n.sendAppendEntries("a", 3, 5, 2, makeLogs(6, 7, 3)...).Success })
 			if err := (entryTerms{1, 2, 2, 2, 2, 3, 3}).check(store); err != nil {
 				t.Error(err)
 			}

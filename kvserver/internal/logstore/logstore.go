@@ -53,7 +53,7 @@ func Open(o Options, log hclog.Logger) (Store, raft.SnapshotStore, error) {
 		if b, err = openBolt(filepath.Join(dir, "log.db")); err == nil {
 			err = syncDir(dir)
 		}
-		store = deferTruncation(b)
+		store = newDeferredTruncation(b)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("open %s log: %w", o.Kind, err)

@@ -18,7 +18,7 @@ import (
 //
 // Entries that a snapshot covers are deleted immediately, because nothing replaces them.
 type deferredTruncation struct {
-	rewritable
+	suffixReplacer
 	snapshotIndex func() uint64 // returns the index of the last entry that a snapshot covers
 	// truncateFrom is the first index of the pending deletion, or 0 if none is pending. A failed append cancels the
 	// deletion.
@@ -26,14 +26,14 @@ type deferredTruncation struct {
 }
 
 // A suffixReplacer is a log that can atomically replace its last entries.
-type rewritable interface {
+type suffixReplacer interface {
 	Store
 	// replace deletes the entries whose index is at least from, and appends logs. If it fails, it does neither.
 	replace(from uint64, logs []*raft.Log) error
 }
 
-func deferTruncation(store rewritable) *deferredTruncation {
-	return &deferredTruncation{rewritable: store, snapshotIndex: func() uint64 { return 0 }}
+func newDeferredTruncation(store suffixReplacer) *deferredTruncation {
+	return &deferredTruncation{suffixReplacer: store, snapshotIndex: func() uint64 { return 0 }}
 }
 
 // attachSnapshots makes the log consult snaps for the last index that a snapshot covers. It also empties the log if the
@@ -58,14 +58,14 @@ func (c *deferredTruncation) attachSnapshots(snaps raft.SnapshotStore) error {
 	if err != nil {
 		return nil // Raft falls back to an older snapshot and needs the log
 	}
-	return errors.Join(state.Close(), c.rewritable.DeleteRange(0, last))
+	return errors.Join(state.Close(), c.suffixReplacer.DeleteRange(0, last))
 }
 
 // StoreLogs implements [raft.LogStore].
 func (c *deferredTruncation) StoreLogs(logs []*raft.Log) error {
 	from := c.truncateFrom.Load()
 	if from == 0 || len(logs) == 0 {
-		return c.rewritable.StoreLogs(logs)
+		return c.suffixReplacer.StoreLogs(logs)
 	}
 	defer c.truncateFrom.Store(0)
 	return c.replace(from, logs)
@@ -81,12 +81,12 @@ func (c *deferredTruncation) DeleteRange(from, to uint64) error {
 		return err
 	}
 	if to < last {
-		return c.rewritable.DeleteRange(from, to)
+		return c.suffixReplacer.DeleteRange(from, to)
 	}
 	if covered := c.snapshotIndex(); from <= covered {
 		// Keep any entries after the snapshot, because Raft still assumes that they exist (raft@v1.8.0 raft.go:1966
 		// does not record their deletion).
-		return c.rewritable.DeleteRange(from, min(to, covered))
+		return c.suffixReplacer.DeleteRange(from, min(to, covered))
 	}
 	c.truncateFrom.Store(from)
 	return nil
@@ -94,7 +94,7 @@ func (c *deferredTruncation) DeleteRange(from, to uint64) error {
 
 // FirstIndex implements [raft.LogStore].
 func (c *deferredTruncation) FirstIndex() (uint64, error) {
-	first, err := c.rewritable.FirstIndex()
+	first, err := c.suffixReplacer.FirstIndex()
 	if from := c.truncateFrom.Load(); from != 0 && from <= first {
 		return 0, err
 	}
@@ -105,9 +105,9 @@ func (c *deferredTruncation) FirstIndex() (uint64, error) {
 func (c *deferredTruncation) LastIndex() (uint64, error) {
 	from := c.truncateFrom.Load()
 	if from == 0 {
-		return c.rewritable.LastIndex()
+		return c.suffixReplacer.LastIndex()
 	}
-	if first, err := c.rewritable.FirstIndex(); err != nil || from <= first {
+	if first, err := c.suffixReplacer.FirstIndex(); err != nil || from <= first {
 		return 0, err
 	}
 	return from - 1, nil
@@ -118,7 +118,7 @@ func (c *deferredTruncation) GetLog(i uint64, l *raft.Log) error {
 	if from := c.truncateFrom.Load(); from != 0 && i >= from {
 		return raft.ErrLogNotFound
 	}
-	return c.rewritable.GetLog(i, l)
+	return c.suffixReplacer.GetLog(i, l)
 }
 
 // IsMonotonic implements [raft.MonotonicLogStore]. Returning true makes Raft empty the log when it installs a snapshot
@@ -129,7 +129,7 @@ func (c *deferredTruncation) IsMonotonic() bool { return true }
 // Close implements [io.Closer].
 func (c *deferredTruncation) Close() error {
 	if from := c.truncateFrom.Load(); from != 0 {
-		_ = c.rewritable.DeleteRange(from, math.MaxUint64) // on failure the entries reappear, which is harmless
+		_ = c.suffixReplacer.DeleteRange(from, math.MaxUint64) // on failure the entries reappear, which is harmless
 	}
-	return c.rewritable.Close()
+	return c.suffixReplacer.Close()
 }

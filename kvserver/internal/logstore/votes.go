@@ -31,27 +31,27 @@ func (s *VoteStore) Shutdown() { close(s.shutdownCh) }
 
 const (
 	// The Raft library stores the term and the vote under these three keys (raft@v1.8.0 raft.go:28).
-	currentTerm  = "CurrentTerm"
-	lastVoteTerm = "LastVoteTerm"
-	lastVoteCand = "LastVoteCand"
+	keyCurrentTerm       = "CurrentTerm"
+	keyLastVoteTerm      = "LastVoteTerm"
+	keyLastVoteCandidate = "LastVoteCand"
 )
 
 // SetUint64 implements [raft.StableStore].
 func (s *VoteStore) SetUint64(key []byte, v uint64) error {
-	if string(key) == lastVoteTerm {
+	if string(key) == keyLastVoteTerm {
 		s.pendingVoteTerm = &v
 		return nil
 	}
 	for {
 		err := s.StableStore.SetUint64(key, v)
-		if err == nil || string(key) != currentTerm || !s.Retry.Load() {
+		if err == nil || string(key) != keyCurrentTerm || !s.Retry.Load() {
 			return err
 		}
 		select {
 		case <-s.shutdownCh:
 			// this is safe, because after Shutdown the node grants no vote in the term that it failed to write
 			return nil
-		case <-time.After(repairPause):
+		case <-time.After(repairRetryInterval):
 		}
 	}
 }
@@ -59,7 +59,7 @@ func (s *VoteStore) SetUint64(key []byte, v uint64) error {
 // Set implements [raft.StableStore].
 func (s *VoteStore) Set(key, value []byte) error {
 	term := s.pendingVoteTerm
-	if string(key) != lastVoteCand || term == nil {
+	if string(key) != keyLastVoteCandidate || term == nil {
 		return s.StableStore.Set(key, value)
 	}
 	s.pendingVoteTerm = nil
@@ -71,5 +71,5 @@ func (s *VoteStore) Set(key, value []byte) error {
 	if err := s.StableStore.Set(key, value); err != nil {
 		return err
 	}
-	return s.StableStore.SetUint64([]byte(lastVoteTerm), *term)
+	return s.StableStore.SetUint64([]byte(keyLastVoteTerm), *term)
 }

@@ -15,14 +15,14 @@ func TestCrashDuringVoteNeverPairsNewTermWithOldCandidate(t *testing.T) {
 		mem := raft.NewInmemStore()
 		s := NewVoteStore(&crashingStableStore{mem, 2 + writes})
 		vote := func(term uint64, candidate string) error {
-			return errors.Join(s.SetUint64([]byte(lastVoteTerm), term), s.Set([]byte(lastVoteCand), []byte(candidate)))
+			return errors.Join(s.SetUint64([]byte(keyLastVoteTerm), term), s.Set([]byte(keyLastVoteCandidate), []byte(candidate)))
 		}
 		if err := vote(2, "a"); err != nil {
 			t.Fatal(err)
 		}
 		err := vote(3, "b")
-		term, _ := mem.GetUint64([]byte(lastVoteTerm))
-		candidate, _ := mem.Get([]byte(lastVoteCand))
+		term, _ := mem.GetUint64([]byte(keyLastVoteTerm))
+		candidate, _ := mem.Get([]byte(keyLastVoteCandidate))
 		if (term == 3 && string(candidate) != "b") || (err == nil) != (term == 3) {
 			t.Errorf("after %d writes of the second vote (%v), %q has it of term %d", writes, err, candidate, term)
 		}
@@ -60,7 +60,7 @@ func TestNodeRetriesTermWriteUntilDiskRecovers(t *testing.T) {
 	store.Retry.Store(true)
 	disk.failing.Store(true)
 	vote := make(chan bool, 1)
-	go func() { vote <- n.vote("a", 3).Granted }()
+	go func() { vote <- n.requestVote("a", 3).Granted }()
 	eventually(t, "second attempt", func() bool { return disk.failedWrites.Load() >= 2 })
 	if term := n.raft.CurrentTerm(); term >= 3 || len(vote) > 0 {
 		t.Errorf("the node is in term %d, which it has not written down", term)

@@ -20,9 +20,9 @@ import (
 // segment/writer.go:271), although after a failed fsync the kernel may mark unwritten pages clean (fsync(2); Rebello et
 // al., "Can Applications Recover from fsync Failures?", ATC '20). After failing to create a segment, its state
 // disagrees with its metadata (wal.go:278). So after any failure, the next write reopens the log from its files and
-// continues in a new segment ([segments.replace]). Until then, reads see the old log.
+// continues in a new segment ([segmentManager.replace]). Until then, reads see the old log.
 type walLog struct {
-	files *segments
+	files *segmentManager
 	log   hclog.Logger
 
 	writeMu      sync.Mutex // serializes changes to the log
@@ -35,17 +35,17 @@ type walLog struct {
 	invalidFrom uint64 // if not 0, entries from this index on are ignored, because their append failed or they were deleted
 }
 
-// repairPause is the minimum time between attempts to repair the log, because each attempt reads the newest segment.
-const repairPause = 50 * time.Millisecond
+// repairRetryInterval is the minimum time between attempts to repair the log, because each attempt reads the newest segment.
+const repairRetryInterval = 50 * time.Millisecond
 
 func openWAL(dir string, segmentBytes int, log hclog.Logger, files walFS) (*deferredTruncation, error) {
 	files.FS = fs.New()
-	w := &walLog{files: newSegments(dir, segmentBytes, files, log), log: log}
+	w := &walLog{files: newSegmentManager(dir, segmentBytes, files, log), log: log}
 	var err error
 	if w.wal, err = w.files.open(); err != nil {
 		return nil, errors.Join(err, w.files.close())
 	}
-	return deferTruncation(w), nil
+	return newDeferredTruncation(w), nil
 }
 
 // StoreLogs implements [raft.LogStore].
@@ -76,7 +76,7 @@ func (w *walLog) StoreLogs(logs []*raft.Log) error {
 // StoreLog implements [raft.LogStore].
 func (w *walLog) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{l}) }
 
-// replace implements [rewritable].
+// replace implements [suffixReplacer].
 func (w *walLog) replace(from uint64, logs []*raft.Log) error {
 	w.writeMu.Lock()
 	defer w.writeMu.Unlock()
@@ -133,7 +133,7 @@ func (w *walLog) repair(from uint64, logs []*raft.Log) error {
 	w.repairErr = w.reopen(from, logs)
 	if w.repairErr != nil {
 		w.needsRepair = true
-		w.nextRepairAt = time.Now().Add(repairPause)
+		w.nextRepairAt = time.Now().Add(repairRetryInterval)
 		return fmt.Errorf("repair log: %w", w.repairErr)
 	}
 	w.log.Info("log continues in a new segment", "from", from)

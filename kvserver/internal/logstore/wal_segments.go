@@ -17,12 +17,12 @@ import (
 )
 
 // A segmentManager manages the segment files of a WAL and the metadata that lists them.
-type segments struct {
+type segmentManager struct {
 	*segmentfile.Filer
-	dir  string
-	size int
-	log  hclog.Logger
-	meta *walMeta
+	dir          string
+	segmentBytes int
+	log          hclog.Logger
+	meta         *walMeta
 	// pendingRollback is the metadata from before a failed call of replace, which must be committed before the next
 	// call. It is nil if there is nothing to roll back.
 	pendingRollback *types.PersistentState
@@ -30,27 +30,27 @@ type segments struct {
 	recoveredTail types.SegmentWriter
 }
 
-func newSegments(dir string, size int, files walFS, log hclog.Logger) *segments {
-	return &segments{
-		Filer: segmentfile.NewFiler(dir, files), dir: dir, size: size, log: log,
-		meta: &walMeta{dir: dir, inject: files.injectedError},
+func newSegmentManager(dir string, size int, files walFS, log hclog.Logger) *segmentManager {
+	return &segmentManager{
+		Filer: segmentfile.NewFiler(dir, files), dir: dir, segmentBytes: size, log: log,
+		meta: &walMeta{dir: dir, injectFault: files.injectedError},
 	}
 }
 
-func (s *segments) close() error { return s.meta.BoltMetaDB.Close() }
+func (s *segmentManager) close() error { return s.meta.BoltMetaDB.Close() }
 
 // open opens the WAL that the metadata describes.
-func (s *segments) open() (*wal.WAL, error) {
+func (s *segmentManager) open() (*wal.WAL, error) {
 	if err := s.finishRotation(); err != nil {
 		return nil, fmt.Errorf("rotate a full segment: %w", err)
 	}
-	return wal.Open(s.dir, wal.WithLogger(s.log), wal.WithSegmentSize(s.size), wal.WithMetaStore(s.meta),
+	return wal.Open(s.dir, wal.WithLogger(s.log), wal.WithSegmentSize(s.segmentBytes), wal.WithMetaStore(s.meta),
 		wal.WithSegmentFiler(s))
 }
 
 // RecoverTail implements [types.SegmentFiler]. It reuses the newest segment if finishRotation has already recovered it,
 // because recovery reads the whole file, which takes 0.1 s for a full segment.
-func (s *segments) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
+func (s *segmentManager) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
 	if newest := s.recoveredTail; newest != nil {
 		s.recoveredTail = nil
 		return newest, nil
@@ -61,7 +61,7 @@ func (s *segments) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, err
 // finishRotation starts a new segment if the newest one is full. A process leaves the log in that state if it is killed
 // after filling a segment and before adding the next one to the metadata. The library would open such a log and then
 // reject every append (raft-wal@v0.4.1 segment/writer.go:257).
-func (s *segments) finishRotation() error {
+func (s *segmentManager) finishRotation() error {
 	state, err := s.meta.Load(s.dir)
 	if err != nil || len(state.Segments) == 0 {
 		return err
@@ -94,9 +94,9 @@ func (s *segments) finishRotation() error {
 }
 
 // addSegment adds a segment to state for the entries from index on, and returns it.
-func (s *segments) addSegment(state *types.PersistentState, index uint64) types.SegmentInfo {
+func (s *segmentManager) addSegment(state *types.PersistentState, index uint64) types.SegmentInfo {
 	next := types.SegmentInfo{
-		ID: state.NextSegmentID, BaseIndex: index, MinIndex: index, SizeLimit: uint32(s.size), Codec: wal.CodecBinaryV1,
+		ID: state.NextSegmentID, BaseIndex: index, MinIndex: index, SizeLimit: uint32(s.segmentBytes), Codec: wal.CodecBinaryV1,
 		CreateTime: time.Now(),
 	}
 	state.NextSegmentID++
@@ -106,7 +106,7 @@ func (s *segments) addSegment(state *types.PersistentState, index uint64) types.
 
 // replace drops the entries whose index is at least from, writes logs to a new segment, and opens the resulting WAL. If
 // it fails, the log is unchanged. The metadata on disk is then rolled back by the next call that can write it.
-func (s *segments) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
+func (s *segmentManager) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
 	if s.pendingRollback != nil {
 		if err := s.meta.CommitState(*s.pendingRollback); err != nil {
 			return nil, err
@@ -149,7 +149,7 @@ func (s *segments) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
 }
 
 // sealAt seals a segment so that it ends with the entry at index last. Later entries stay in the file but are ignored.
-func (s *segments) sealAt(info *types.SegmentInfo, last uint64) error {
+func (s *segmentManager) sealAt(info *types.SegmentInfo, last uint64) error {
 	if info.SealTime.IsZero() {
 		file, err := s.Filer.RecoverTail(*info)
 		if err != nil {
@@ -173,7 +173,7 @@ func (s *segments) sealAt(info *types.SegmentInfo, last uint64) error {
 }
 
 // writeSegment creates a segment file that holds logs.
-func (s *segments) writeSegment(info types.SegmentInfo, logs []*raft.Log) error {
+func (s *segmentManager) writeSegment(info types.SegmentInfo, logs []*raft.Log) error {
 	entries := make([]types.LogEntry, len(logs))
 	for i, l := range logs {
 		var b bytes.Buffer
@@ -196,7 +196,7 @@ func (s *segments) writeSegment(info types.SegmentInfo, logs []*raft.Log) error 
 type walMeta struct {
 	metadb.BoltMetaDB
 	dir         string
-	inject      func() error // fault injection hook, called before and after each write
+	injectFault func() error // fault injection hook, called before and after each write
 	writeFailed atomic.Bool  // set after a failed write, when the data that bbolt reads may not be on disk
 }
 
@@ -222,7 +222,7 @@ func (m *walMeta) write(f func() error) (err error) {
 		}
 	}()
 	if m.writeFailed.Load() {
-		for _, key := range []string{currentTerm, lastVoteTerm, lastVoteCand} {
+		for _, key := range []string{keyCurrentTerm, keyLastVoteTerm, keyLastVoteCandidate} {
 			value, err := m.GetStable([]byte(key))
 			if err == nil && value != nil {
 				err = m.BoltMetaDB.SetStable([]byte(key), value)
@@ -240,8 +240,8 @@ func (m *walMeta) write(f func() error) (err error) {
 		}
 		m.writeFailed.Store(false)
 	}
-	if err := m.inject(); err != nil {
+	if err := m.injectFault(); err != nil {
 		return err
 	}
-	return errors.Join(f(), m.inject())
+	return errors.Join(f(), m.injectFault())
 }

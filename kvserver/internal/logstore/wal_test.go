@@ -30,7 +30,7 @@ func (d *faultyDisk) heal() { d.opsLeft.Store(1 << 40) }
 
 func openOnFaultyDisk(t *testing.T, dir string, d *faultyDisk) Store {
 	t.Helper()
-	store, err := openWAL(dir, 1<<20, hclog.NewNullLogger(), walFS{times: &DiskTimes{}, inject: d.nextOp})
+	store, err := openWAL(dir, 1<<20, hclog.NewNullLogger(), walFS{times: &DiskTimes{}, injectFault: d.nextOp})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestWALRecoversFromFailedAppend(t *testing.T) {
 				if err := store.StoreLogs(makeLogs(tt.kept+1, tt.kept+3, 1)); err == nil {
 					t.Fatal("an append to a broken disk succeeded")
 				}
-				time.Sleep(repairPause) // there is no event to wait for when the next repair is allowed
+				time.Sleep(repairRetryInterval) // there is no event to wait for when the next repair is allowed
 			}
 			disk.heal()
 			// Append different entries at the same indexes, as a new leader would.
@@ -164,9 +164,9 @@ func TestWALReportsCauseOfFailedRepair(t *testing.T) {
 	}
 }
 
-// TestWALRecoversFromKillDuringRotation opens a log whose newest segment is full while the metadata does not yet list
+// TestWALRecoversFromKillDuringSegmentRotation opens a log whose newest segment is full while the metadata does not yet list
 // the next one.
-func TestWALRecoversFromKillDuringRotation(t *testing.T) {
+func TestWALRecoversFromKillDuringSegmentRotation(t *testing.T) {
 	dir, disk := t.TempDir(), &faultyDisk{}
 	disk.heal()
 	store := openOnFaultyDisk(t, dir, disk)

@@ -28,7 +28,7 @@ type walFS struct {
 	syncDir      func(dir string) error // replaces the package's syncDir function if not nil
 	syncInterval time.Duration          // the minimum interval between syncs, for a planted bug; normally 0
 	// injectFault, if not nil, is called before each create, write and sync, and can make that operation fail.
-	inject func() error
+	injectFault func() error
 }
 
 // syncDirEntries makes the entries of a directory durable.
@@ -41,20 +41,20 @@ func (w walFS) syncDirEntries(dir string) error {
 
 // injectedError returns the error that the fault injection hook wants the next operation to fail with, if any.
 func (w walFS) injectedError() error {
-	if w.inject == nil {
+	if w.injectFault == nil {
 		return nil
 	}
-	return w.inject()
+	return w.injectFault()
 }
 
 // These constants bound how many bytes are zeroed ahead of a write. Large writes zero further ahead, because their
 // journal commits cost more. The upper bound is kept low, because the next writer also waits for the zeros.
 const (
-	minZeroAhead = 256 << 10
-	maxZeroAhead = 512 << 10
+	minZeroAheadBytes = 256 << 10
+	maxZeroAheadBytes = 512 << 10
 )
 
-var zeros [maxZeroAhead]byte
+var zeros [maxZeroAheadBytes]byte
 
 // Create implements [types.VFS]. The WAL creates a segment file after adding it to the metadata, and writes to it only
 // after it has been created. An existing file is therefore the empty leftover of a failed attempt, and is removed.
@@ -156,8 +156,8 @@ func (f *walFile) WriteAt(p []byte, off int64) (int, error) {
 		return n, err
 	}
 	// The WAL has not yet written past end, so that range can be zeroed.
-	ahead := min(max(minZeroAhead, 8*int64(len(p))), maxZeroAhead, f.size-end)
-	if ahead > 0 && len(p) < maxZeroAhead {
+	ahead := min(max(minZeroAheadBytes, 8*int64(len(p))), maxZeroAheadBytes, f.size-end)
+	if ahead > 0 && len(p) < maxZeroAheadBytes {
 		if _, err := writeRetrying(f.File, zeros[:ahead], end); err != nil {
 			return n, err
 		}

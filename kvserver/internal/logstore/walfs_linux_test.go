@@ -14,9 +14,9 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestOpenWriterSkipsUnwrittenPartOfSegment checks that opening a segment does not read its preallocated space. A node
+// TestOpeningWALSegmentDoesNotReadUnwrittenSpace checks that opening a segment does not read its preallocated space. A node
 // waits for the open at startup, and when a new leader truncates its log.
-func TestOpenWriterSkipsUnwrittenPartOfSegment(t *testing.T) {
+func TestOpeningWALSegmentDoesNotReadUnwrittenSpace(t *testing.T) {
 	const size = 256 << 20
 	dir, files := t.TempDir(), walFS{FS: fs.New()}
 	f, err := files.FS.Create(dir, "segment", size)
@@ -54,9 +54,9 @@ func TestOpenWriterSkipsUnwrittenPartOfSegment(t *testing.T) {
 	}
 }
 
-// TestOpenWriterSyncsSegment checks that a segment has no dirty pages after it is opened. A kill can leave a complete
+// TestOpeningWALSegmentSyncsItsDirtyPages checks that a segment has no dirty pages after it is opened. A kill can leave a complete
 // commit only in the page cache.
-func TestOpenWriterSyncsSegment(t *testing.T) {
+func TestOpeningWALSegmentSyncsItsDirtyPages(t *testing.T) {
 	dir, disk := t.TempDir(), &faultyDisk{}
 	disk.heal()
 	s := openOnFaultyDisk(t, dir, disk)

@@ -6,28 +6,28 @@ import (
 	"testing"
 )
 
-// A shortWriter fails its first writes with the errors in errs, and then succeeds. A write that fails with ENOMEM at an
+// A failingWriter fails its first writes with the errors in errs, and then succeeds. A write that fails with ENOMEM at an
 // odd offset still writes one byte.
-type shortWriter struct {
-	errs []error
-	got  string
+type failingWriter struct {
+	errs    []error
+	written string
 }
 
-func (w *shortWriter) WriteAt(p []byte, off int64) (int, error) {
+func (w *failingWriter) WriteAt(p []byte, off int64) (int, error) {
 	if len(w.errs) > 0 {
 		err := w.errs[0]
 		w.errs = w.errs[1:]
 		if err != syscall.ENOMEM || off%2 == 0 {
 			return 0, err
 		}
-		w.got += string(p[:1])
+		w.written += string(p[:1])
 		return 1, err
 	}
-	w.got += string(p)
+	w.written += string(p)
 	return len(p), nil
 }
 
-func TestWriteRetryingRetriesOnlyOnENOMEM(t *testing.T) {
+func TestFailedWALWriteIsRetriedOnlyOnENOMEM(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		errs []error
@@ -38,10 +38,10 @@ func TestWriteRetryingRetriesOnlyOnENOMEM(t *testing.T) {
 		{name: "there is none for a while", errs: []error{syscall.ENOMEM, syscall.ENOMEM}, n: 4},
 		{name: "the disk is full", errs: []error{syscall.ENOMEM, syscall.ENOSPC}, n: 1, err: syscall.ENOSPC},
 	} {
-		w := &shortWriter{errs: tt.errs}
+		w := &failingWriter{errs: tt.errs}
 		n, err := writeRetrying(w, []byte("abcd"), 7)
-		if n != tt.n || !errors.Is(err, tt.err) || w.got != "abcd"[:n] {
-			t.Errorf("%s: %d bytes, %v, wrote %q; want %d, %v", tt.name, n, err, w.got, tt.n, tt.err)
+		if n != tt.n || !errors.Is(err, tt.err) || w.written != "abcd"[:n] {
+			t.Errorf("%s: %d bytes, %v, wrote %q; want %d, %v", tt.name, n, err, w.written, tt.n, tt.err)
 		}
 	}
 }
