@@ -21,23 +21,23 @@ func (noopFSM) Apply(*raft.Log) any                 { return nil }
 func (noopFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
 func (noopFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
-// A follower is a real Raft node of a three-node cluster that uses this package's transport. The test acts as the other
+// A testFollower is a real Raft node of a three-node cluster that uses this package's transport. The test acts as the other
 // two nodes.
-type follower struct {
-	t    *testing.T
-	peer // the follower's own transport
-	raft *raft.Raft
+type testFollower struct {
+	t        *testing.T
+	testPeer // the follower's own transport
+	raft     *raft.Raft
 }
 
 // startFollower starts node "f". Its peers "a" and "b" never reply to it.
-func startFollower(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore) follower {
+func startFollower(t *testing.T, f, a, b testPeer, logs raft.LogStore, stable raft.StableStore) testFollower {
 	t.Helper()
 	return startFollowerWithSnapshots(t, f, a, b, logs, stable, raft.NewInmemSnapshotStore())
 }
 
 func startFollowerWithSnapshots(
-	t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore,
-) follower {
+	t *testing.T, f, a, b testPeer, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore,
+) testFollower {
 	t.Helper()
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = "f", hclog.NewNullLogger()
@@ -56,16 +56,16 @@ func startFollowerWithSnapshots(
 	}
 	f.Attach(r)
 	t.Cleanup(func() { r.Shutdown().Error() })
-	return follower{t, f, r}
+	return testFollower{t, f, r}
 }
 
-func rpcHeaderFrom(id string, p peer) raft.RPCHeader {
+func rpcHeaderFrom(id string, p testPeer) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(p.addr)}
 }
 
 // sendAppendEntries sends the follower the entries after index prev, as leader id. If prev is 0, it sends a heartbeat.
-func (f follower) append(
-	id string, p peer, term, prev, prevTerm uint64, logs ...*raft.Log,
+func (f testFollower) sendAppendEntries(
+	id string, p testPeer, term, prev, prevTerm uint64, logs ...*raft.Log,
 ) (resp raft.AppendEntriesResponse) {
 	req := &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom(id, p), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm, Entries: logs}
 	if err := p.AppendEntries("f", f.addr, req, &resp); err != nil {
@@ -74,8 +74,8 @@ func (f follower) append(
 	return resp
 }
 
-// vote requests a vote for a candidate whose log ends at index 1.
-func (f follower) vote(id string, p peer, term uint64) (resp raft.RequestVoteResponse) {
+// requestVote requests a vote for a candidate whose log ends at index 1.
+func (f testFollower) requestVote(id string, p testPeer, term uint64) (resp raft.RequestVoteResponse) {
 	req := &raft.RequestVoteRequest{RPCHeader: rpcHeaderFrom(id, p), Term: term, LastLogIndex: 1, LastLogTerm: 1}
 	if err := p.RequestVote("f", f.addr, req, &resp); err != nil {
 		f.t.Error(err)
@@ -110,8 +110,8 @@ func (s *slowStableStore) SetUint64(k []byte, v uint64) error {
 func TestStaleHeartbeatDuringTermWriteDoesNotLowerTerm(t *testing.T) {
 	const fsync = 4 * time.Millisecond
 	twoGroups := func(c *Config) { c.Groups = 2 }
-	f, a, b := newPeers(t, twoGroups), newPeers(t, twoGroups), newPeers(t, twoGroups)
-	var nodes [2]follower
+	f, a, b := newTestPeers(t, twoGroups), newTestPeers(t, twoGroups), newTestPeers(t, twoGroups)
+	var nodes [2]testFollower
 	for i := range nodes {
 		mem := raft.NewInmemStore()
 		nodes[i] = startFollower(t, f[i], a[i], b[i], mem, &slowStableStore{StableStore: mem, latency: fsync})
@@ -120,11 +120,11 @@ func TestStaleHeartbeatDuringTermWriteDoesNotLowerTerm(t *testing.T) {
 		older, newer := 3*round+2, 3*round+3
 		var all sync.WaitGroup
 		for i, n := range nodes {
-			all.Go(func() { n.append("a", a[i], newer, 1, 1) })
+			all.Go(func() { n.sendAppendEntries("a", a[i], newer, 1, 1) })
 			all.Go(func() {
 				// each round sends the heartbeat at a different moment of the write
 				time.Sleep(time.Duration(round) * fsync / 8)
-				n.append("b", b[i], older, 0, 0)
+				n.sendAppendEntries("b", b[i], older, 0, 0)
 			})
 		}
 		all.Wait()
@@ -139,25 +139,25 @@ func TestStaleHeartbeatDuringTermWriteDoesNotLowerTerm(t *testing.T) {
 // TestHeartbeatsDoNotWaitForTheDisk checks that a node that is blocked on a log write still replies to its leader's
 // heartbeats. A heartbeat that would change its term or leader must wait for the main loop.
 func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
-	f, a, b := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0)
+	f, a, b := newTestPeer(t, 0), newTestPeer(t, 0), newTestPeer(t, 0)
 	mem := raft.NewInmemStore()
 	disk := &blockingLogStore{LogStore: mem}
 	n := startFollower(t, f, a, b, disk, mem)
-	if resp := n.append("a", a, 2, 0, 0); !resp.Success || !BeginsLease(&resp) {
+	if resp := n.sendAppendEntries("a", a, 2, 0, 0); !resp.Success || !BeginsLease(&resp) {
 		t.Fatalf("first heartbeat: %+v, want it accepted by the main loop", resp)
 	}
 	release := disk.blockWrites(nil)
 	defer release()
 	written := make(chan raft.AppendEntriesResponse, 1)
-	go func() { written <- n.append("a", a, 2, 1, 1, makeEntries(2, 2)...) }()
+	go func() { written <- n.sendAppendEntries("a", a, 2, 1, 1, makeEntries(2, 2)...) }()
 	eventually(t, "held write", func() bool { return disk.blockedWrites.Load() == 1 })
 
 	before := time.Now()
-	if resp := n.append("a", a, 2, 0, 0); !resp.Success || resp.Term != 2 || BeginsLease(&resp) {
+	if resp := n.sendAppendEntries("a", a, 2, 0, 0); !resp.Success || resp.Term != 2 || BeginsLease(&resp) {
 		t.Errorf("heartbeat during a write: %+v, want it accepted, but no lease", resp)
 	}
 	newer := make(chan raft.AppendEntriesResponse, 1)
-	go func() { newer <- n.append("b", b, 3, 0, 0) }()
+	go func() { newer <- n.sendAppendEntries("b", b, 3, 0, 0) }()
 	select {
 	case resp := <-newer:
 		t.Errorf("heartbeat of a new leader was answered beside the main loop: %+v", resp)
@@ -179,19 +179,19 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 // TestNodeRefusesVotesForOneLeaseAfterRestart checks that a restarted node grants no vote while a leader may still hold
 // a lease from a heartbeat that the node accepted before the restart.
 func TestNodeRefusesVotesForOneLeaseAfterRestart(t *testing.T) {
-	a, b, mem := newPeer(t, 0), newPeer(t, 0), raft.NewInmemStore()
+	a, b, mem := newTestPeer(t, 0), newTestPeer(t, 0), raft.NewInmemStore()
 	const lease = 200 * time.Millisecond
 	for _, fresh := range []bool{true, false} {
 		began := time.Now()
-		f := newPeers(t, func(c *Config) { c.Lease = lease })[0]
+		f := newTestPeers(t, func(c *Config) { c.Lease = lease })[0]
 		n := startFollower(t, f, a, b, mem, mem)
 		f.SetFirstStart(fresh)
 		term := n.raft.CurrentTerm() + 1
-		granted := n.vote("a", a, term).Granted
+		granted := n.requestVote("a", a, term).Granted
 		if soon := time.Since(began) < lease; granted != fresh && soon {
 			t.Errorf("first start %v: vote granted %v", fresh, granted)
 		}
-		eventually(t, "vote", func() bool { return n.vote("a", a, term).Granted })
+		eventually(t, "vote", func() bool { return n.requestVote("a", a, term).Granted })
 		if took := time.Since(began); !fresh && took < lease {
 			t.Errorf("voted %v after a restart, want no vote within %v", took, lease)
 		}
@@ -202,9 +202,9 @@ func TestNodeRefusesVotesForOneLeaseAfterRestart(t *testing.T) {
 // TestFollowerCommitsOnlyEntriesThatMatchTheLeader checks that a request does not commit the follower's entries beyond
 // its own last entry. A deposed leader may have left those entries.
 func TestFollowerCommitsOnlyEntriesThatMatchTheLeader(t *testing.T) {
-	f, a, b, mem := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0), raft.NewInmemStore()
+	f, a, b, mem := newTestPeer(t, 0), newTestPeer(t, 0), newTestPeer(t, 0), raft.NewInmemStore()
 	n := startFollower(t, f, a, b, mem, mem)
-	n.append("b", b, 2, 1, 1, makeLogs(2, 10, 2)...)
+	n.sendAppendEntries("b", b, 2, 1, 1, makeLogs(2, 10, 2)...)
 	req := &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom("a", a), Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: makeLogs(2, 5, 2), LeaderCommitIndex: 100}
 	var resp raft.AppendEntriesResponse
 	if err := a.AppendEntries("f", f.addr, req, &resp); err != nil || !resp.Success {
@@ -215,9 +215,9 @@ func TestFollowerCommitsOnlyEntriesThatMatchTheLeader(t *testing.T) {
 	}
 }
 
-// TestFollowerResumesAfterSnapshotAndIgnoresOutdatedOne checks that a follower continues from an installed snapshot,
+// TestFollowerResumesAfterSnapshotAndIgnoresOutdatedSnapshot checks that a follower continues from an installed snapshot,
 // whatever an earlier leader left in its log, and that a late snapshot does not roll its state back.
-func TestFollowerResumesAfterSnapshotAndIgnoresOutdatedOne(t *testing.T) {
+func TestFollowerResumesAfterSnapshotAndIgnoresOutdatedSnapshot(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run(log, func(t *testing.T) {
 			dir := t.TempDir()
@@ -230,10 +230,10 @@ func TestFollowerResumesAfterSnapshotAndIgnoresOutdatedOne(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer store.Close()
-			f, a, b := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0)
+			f, a, b := newTestPeer(t, 0), newTestPeer(t, 0), newTestPeer(t, 0)
 			n := startFollowerWithSnapshots(t, f, a, b, logs, logstore.NewVoteStore(store), snaps)
 			defer func() { n.raft.Shutdown().Error() }() // stop Raft before its log is closed
-			n.append("b", b, 2, 1, 1, makeLogs(2, 10, 2)...)
+			n.sendAppendEntries("b", b, 2, 1, 1, makeLogs(2, 10, 2)...)
 			install := func() {
 				t.Helper()
 				members := raft.EncodeConfiguration(n.raft.GetConfiguration().Configuration())

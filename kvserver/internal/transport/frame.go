@@ -62,122 +62,122 @@ func newRequest(kind byte) any {
 
 // A messageCoder encodes or decodes a message by visiting its fields, so that one list of fields serves both
 // directions. Encoding does not modify the message, which may be shared. Decoded byte slices alias the frame.
-type coder struct {
-	w       []byte
-	r       binfmt.Reader
-	writing bool
+type messageCoder struct {
+	out      []byte
+	in       binfmt.Reader
+	encoding bool
 }
 
 // codeUvarint encodes or decodes *v as an unsigned varint.
-func codeUvarint[T ~uint8 | ~int | ~int64 | ~uint64](c *coder, v *T) {
-	if c.writing {
-		c.w = binary.AppendUvarint(c.w, uint64(*v))
+func codeUvarint[T ~uint8 | ~int | ~int64 | ~uint64](c *messageCoder, v *T) {
+	if c.encoding {
+		c.out = binary.AppendUvarint(c.out, uint64(*v))
 	} else {
-		*v = T(c.r.Uvarint())
+		*v = T(c.in.Uvarint())
 	}
 }
 
-// blob encodes or decodes a length-prefixed byte slice. An empty slice decodes as nil.
-func (c *coder) blob(v *[]byte) {
-	if c.writing {
-		c.w = binfmt.AppendBytes(c.w, *v)
+// codeBytes encodes or decodes a length-prefixed byte slice. An empty slice decodes as nil.
+func (c *messageCoder) codeBytes(v *[]byte) {
+	if c.encoding {
+		c.out = binfmt.AppendBytes(c.out, *v)
 	} else {
-		*v = c.r.Bytes()
+		*v = c.in.Bytes()
 		if len(*v) == 0 {
 			*v = nil
 		}
 	}
 }
 
-func (c *coder) flag(v *bool) {
+func (c *messageCoder) codeBool(v *bool) {
 	switch {
-	case !c.writing:
-		*v = c.r.Byte() == 1
+	case !c.encoding:
+		*v = c.in.Byte() == 1
 	case *v:
-		c.w = append(c.w, 1)
+		c.out = append(c.out, 1)
 	default:
-		c.w = append(c.w, 0)
+		c.out = append(c.out, 0)
 	}
 }
 
-func (c *coder) header(h *raft.RPCHeader) {
+func (c *messageCoder) codeHeader(h *raft.RPCHeader) {
 	codeUvarint(c, &h.ProtocolVersion)
-	c.blob(&h.ID)
-	c.blob(&h.Addr)
+	c.codeBytes(&h.ID)
+	c.codeBytes(&h.Addr)
 }
 
-// fields encodes or decodes the fields of m. It omits Leader, Candidate and Peers, which the Raft library keeps only
+// codeFields encodes or decodes the fields of m. It omits Leader, Candidate and Peers, which the Raft library keeps only
 // for compatibility with its older versions.
-func (c *coder) fields(m any) {
+func (c *messageCoder) codeFields(m any) {
 	switch m := m.(type) {
 	case *raft.AppendEntriesRequest:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 		codeUvarint(c, &m.Term)
 		codeUvarint(c, &m.PrevLogEntry)
 		codeUvarint(c, &m.PrevLogTerm)
 		codeUvarint(c, &m.LeaderCommitIndex)
-		c.entries(&m.Entries)
+		c.codeEntries(&m.Entries)
 	case *raft.AppendEntriesResponse:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 		codeUvarint(c, &m.Term)
 		codeUvarint(c, &m.LastLog)
-		c.flag(&m.Success)
-		c.flag(&m.NoRetryBackoff)
+		c.codeBool(&m.Success)
+		c.codeBool(&m.NoRetryBackoff)
 	case *raft.RequestVoteRequest:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 		codeUvarint(c, &m.Term)
 		codeUvarint(c, &m.LastLogIndex)
 		codeUvarint(c, &m.LastLogTerm)
-		c.flag(&m.LeadershipTransfer)
+		c.codeBool(&m.LeadershipTransfer)
 	case *raft.RequestVoteResponse:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 		codeUvarint(c, &m.Term)
-		c.flag(&m.Granted)
+		c.codeBool(&m.Granted)
 	case *raft.RequestPreVoteRequest:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 		codeUvarint(c, &m.Term)
 		codeUvarint(c, &m.LastLogIndex)
 		codeUvarint(c, &m.LastLogTerm)
 	case *raft.RequestPreVoteResponse:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 		codeUvarint(c, &m.Term)
-		c.flag(&m.Granted)
+		c.codeBool(&m.Granted)
 	case *raft.TimeoutNowRequest:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 	case *raft.TimeoutNowResponse:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 	case *raft.InstallSnapshotRequest:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 		codeUvarint(c, &m.SnapshotVersion)
 		codeUvarint(c, &m.Term)
 		codeUvarint(c, &m.LastLogIndex)
 		codeUvarint(c, &m.LastLogTerm)
-		c.blob(&m.Configuration)
+		c.codeBytes(&m.Configuration)
 		codeUvarint(c, &m.ConfigurationIndex)
 		codeUvarint(c, &m.Size)
 	case *raft.InstallSnapshotResponse:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 		codeUvarint(c, &m.Term)
-		c.flag(&m.Success)
+		c.codeBool(&m.Success)
 	case *HandOverRequest:
-		c.header(&m.RPCHeader)
+		c.codeHeader(&m.RPCHeader)
 		codeUvarint(c, &m.Term)
 		codeUvarint(c, &m.Pause)
 	case *HealthRequest:
 		codeUvarint(c, &m.Probe)
 	case *Health:
-		c.health(m)
+		c.codeHealth(m)
 	default:
 		panic(fmt.Sprintf("transport: unknown message type %T", m))
 	}
 }
 
-func (c *coder) entries(all *[]*raft.Log) {
+func (c *messageCoder) codeEntries(all *[]*raft.Log) {
 	n := uint64(len(*all))
 	codeUvarint(c, &n)
-	if !c.writing {
-		if n > uint64(len(c.r.Rest)) { // each entry takes at least one byte, so the count is invalid
-			c.r.Short = true
+	if !c.encoding {
+		if n > uint64(len(c.in.Rest)) { // each entry takes at least one byte, so the count is invalid
+			c.in.Short = true
 			return
 		}
 		logs := make([]raft.Log, n)
@@ -190,20 +190,20 @@ func (c *coder) entries(all *[]*raft.Log) {
 		codeUvarint(c, &l.Index)
 		codeUvarint(c, &l.Term)
 		codeUvarint(c, &l.Type)
-		c.timestamp(&l.AppendedAt)
-		c.blob(&l.Data)
-		c.blob(&l.Extensions)
+		c.codeTime(&l.AppendedAt)
+		c.codeBytes(&l.Data)
+		c.codeBytes(&l.Extensions)
 	}
 }
 
-// timestamp encodes or decodes a time as Unix nanoseconds, with 0 for the zero time.
-func (c *coder) timestamp(t *time.Time) {
+// codeTime encodes or decodes a time as Unix nanoseconds, with 0 for the zero time.
+func (c *messageCoder) codeTime(t *time.Time) {
 	var ns int64
-	if c.writing && !t.IsZero() {
+	if c.encoding && !t.IsZero() {
 		ns = t.UnixNano()
 	}
 	codeUvarint(c, &ns)
-	if !c.writing && ns != 0 {
+	if !c.encoding && ns != 0 {
 		*t = time.Unix(0, ns)
 	}
 }
@@ -219,9 +219,9 @@ func appendFrame(b []byte, f frame, text string, m any) []byte {
 		b = binfmt.AppendBytes(b, text)
 	}
 	if m != nil {
-		c := coder{w: b, writing: true}
-		c.fields(m)
-		b = c.w
+		c := messageCoder{out: b, encoding: true}
+		c.codeFields(m)
+		b = c.out
 	}
 	binary.LittleEndian.PutUint32(b[start:], uint32(len(b)-start-4))
 	return b
@@ -283,9 +283,9 @@ func (f frame) decodeReply(m any) (text string, err error) {
 }
 
 func decodeMessage(b []byte, m any) error {
-	c := coder{r: binfmt.Reader{Rest: b}}
-	c.fields(m)
-	if c.r.Short || len(c.r.Rest) > 0 {
+	c := messageCoder{in: binfmt.Reader{Rest: b}}
+	c.codeFields(m)
+	if c.in.Short || len(c.in.Rest) > 0 {
 		return fmt.Errorf("%w: %T of %d bytes", errMalformedMessage, m, len(b))
 	}
 	return nil

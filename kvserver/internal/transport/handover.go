@@ -23,8 +23,8 @@ type HandOverRequest struct {
 }
 
 var (
-	errStaleHandOver = errors.New("the handover is from an earlier term")
-	errMuted         = errors.New("this node has given up its leadership")
+	errStaleHandOver     = errors.New("the handover is from an earlier term")
+	errLeadershipGivenUp = errors.New("this node has given up its leadership")
 )
 
 // handOverState is one group's state for leadership handovers.
@@ -39,7 +39,7 @@ type handOverState struct {
 
 // HandOver makes a peer start an election.
 func (l *Group) HandOver(addr raft.ServerAddress, req *HandOverRequest) error {
-	return l.lane(addr, urgentLane).call(l.group, kindHandOver, req, &raft.TimeoutNowResponse{})
+	return l.clientFor(addr, controlClient).call(l.shard, kindHandOver, req, &raft.TimeoutNowResponse{})
 }
 
 // Mute makes the transport stop sending this node's entries and heartbeats of term. It works even while Raft's main

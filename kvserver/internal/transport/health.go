@@ -41,11 +41,11 @@ type ShardHealth struct {
 }
 
 // ServeHealth sets the function that answers health requests.
-func (l *Mux) ServeHealth(report func(Probe) Health) { l.health.Store(&report) }
+func (l *Mux) ServeHealth(report func(Probe) Health) { l.healthReporter.Store(&report) }
 
 // Health requests a peer's health report, for which the peer runs the probe p.
 func (l *Mux) Health(addr raft.ServerAddress, p Probe) (h Health, err error) {
-	err = l.lane(addr, urgentLane).call(0, kindHealth, &HealthRequest{p}, &h)
+	err = l.clientFor(addr, controlClient).call(0, kindHealth, &HealthRequest{p}, &h)
 	if err == nil && len(h.Shards) != len(l.Groups) {
 		err = errMalformedMessage
 	}
@@ -53,25 +53,25 @@ func (l *Mux) Health(addr raft.ServerAddress, p Probe) (h Health, err error) {
 }
 
 func (l *Mux) reportHealth(m *HealthRequest) raft.RPCResponse {
-	report := l.health.Load()
+	report := l.healthReporter.Load()
 	if report == nil {
 		return raft.RPCResponse{Error: errors.New("the node is starting")}
 	}
 	return raft.RPCResponse{Response: new((*report)(m.Probe))}
 }
 
-func (c *coder) health(h *Health) {
+func (c *messageCoder) codeHealth(h *Health) {
 	codeUvarint(c, &h.Appends)
 	for _, d := range []*time.Duration{&h.AppendTime, &h.Appending, &h.Probed, &h.Took, &h.HandedOver} {
 		codeUvarint(c, d)
 	}
 	n := uint8(len(h.Shards))
 	codeUvarint(c, &n)
-	if !c.writing {
+	if !c.encoding {
 		h.Shards = make([]ShardHealth, n)
 	}
 	for i := range h.Shards {
 		codeUvarint(c, &h.Shards[i].LastIndex)
-		c.flag(&h.Shards[i].Leads)
+		c.codeBool(&h.Shards[i].Leads)
 	}
 }

@@ -76,7 +76,7 @@ func (l *Group) withholdLease(m any) {
 }
 
 // handleHeartbeat replies to a heartbeat, through either the main loop or the fast path.
-func (in *inbound) handleHeartbeat(f frame, a *raft.AppendEntriesRequest, respond chan raft.RPCResponse) error {
+func (in *inboundConn) handleHeartbeat(f frame, a *raft.AppendEntriesRequest, respond chan raft.RPCResponse) error {
 	g := in.mux.Groups[f.group]
 	rpc := raft.RPC{Command: a, RespChan: respond}
 	if g.fastPath.mainLoopTimeout > 0 {
@@ -92,9 +92,9 @@ func (in *inbound) handleHeartbeat(f frame, a *raft.AppendEntriesRequest, respon
 	}
 	if resp := g.fastPath.replyIfUnchanged(a); resp != nil {
 		g.forwardHeartbeat(a)
-		return in.send(f, raft.RPCResponse{Response: resp})
+		return in.sendReply(f, raft.RPCResponse{Response: resp})
 	}
-	return in.handle(f, rpc, respond)
+	return in.dispatchToRaft(f, rpc, respond)
 }
 
 // forwardHeartbeat passes a heartbeat that the fast path accepted to the main loop, in the background. It does nothing

@@ -44,7 +44,7 @@ func (l *Mux) serve() {
 //
 // With several groups, each group has its own goroutine, so that no group waits for another group's disk. A single
 // group is served by the goroutine that reads the connection.
-type inbound struct {
+type inboundConn struct {
 	mux  *Mux
 	r    *bufio.Reader
 	conn net.Conn
@@ -59,16 +59,16 @@ type inbound struct {
 
 // A queuedAppend is a decoded AppendEntries request that waits for its group's goroutine.
 type queuedAppend struct {
-	f              frame
-	m              any
-	begun, decoded int64 // trace timestamps: when the first byte was read, and when decoding ended
+	frame                    frame
+	request                  any
+	readStartedAt, decodedAt int64 // trace timestamps: when the first byte was read, and when decoding ended
 }
 
 // maxQueuedAppends is the capacity of each group's queue of AppendEntries requests.
 const maxQueuedAppends = 16
 
 func (l *Mux) serveConn(conn net.Conn) error {
-	in := &inbound{mux: l, r: bufio.NewReaderSize(conn, firstReadSize), conn: conn}
+	in := &inboundConn{mux: l, r: bufio.NewReaderSize(conn, firstReadSize), conn: conn}
 	defer in.wg.Wait()
 	defer conn.Close()
 	magic := make([]byte, len(peerMagic)+1)
@@ -120,9 +120,9 @@ func (l *Mux) serveConn(conn net.Conn) error {
 			case oerr != nil:
 				err = oerr
 			case skipReply != nil:
-				err = in.send(f, raft.RPCResponse{Response: skipReply})
+				err = in.sendReply(f, raft.RPCResponse{Response: skipReply})
 			default:
-				err = in.handle(f, raft.RPC{Command: m, RespChan: respond, Reader: data}, respond)
+				err = in.dispatchToRaft(f, raft.RPC{Command: m, RespChan: respond, Reader: data}, respond)
 			}
 			if err == nil && data.N > 0 {
 				return nil // Raft rejected the snapshot without reading all of it, so the stream cannot continue
@@ -141,33 +141,33 @@ func (l *Mux) serveConn(conn net.Conn) error {
 }
 
 // handleControl replies to a request other than AppendEntries and InstallSnapshot.
-func (in *inbound) handleControl(f frame, m any) error {
+func (in *inboundConn) handleControl(f frame, m any) error {
 	g := in.mux.Groups[f.group]
 	respond := make(chan raft.RPCResponse, 1)
 	switch m := m.(type) {
 	case *HealthRequest:
-		return in.send(f, in.mux.reportHealth(m))
+		return in.sendReply(f, in.mux.reportHealth(m))
 	case *HandOverRequest:
 		if err := g.acceptHandOver(m, respond); err != nil {
-			return in.send(f, raft.RPCResponse{Error: err})
+			return in.sendReply(f, raft.RPCResponse{Error: err})
 		}
 		return in.awaitAndReply(f, respond)
 	case *raft.TimeoutNowRequest:
 		g.handOver.acceptedTerm.Store(0)
 	}
-	if rejection := g.refuseVoteDuringEmbargo(m); rejection != nil {
-		return in.send(f, raft.RPCResponse{Response: rejection})
+	if rejection := g.rejectVoteAfterRestart(m); rejection != nil {
+		return in.sendReply(f, raft.RPCResponse{Response: rejection})
 	}
-	return in.handle(f, raft.RPC{Command: m, RespChan: respond}, respond)
+	return in.dispatchToRaft(f, raft.RPC{Command: m, RespChan: respond}, respond)
 }
 
 // enqueue passes a request to its group's goroutine, which it starts if necessary. It blocks while the queue is full; a
 // leader has at most maxInFlight requests outstanding.
-func (in *inbound) enqueue(q queuedAppend) {
-	queue := in.queues[q.f.group]
+func (in *inboundConn) enqueue(q queuedAppend) {
+	queue := in.queues[q.frame.group]
 	if queue == nil {
 		queue = make(chan queuedAppend, maxQueuedAppends)
-		in.queues[q.f.group] = queue
+		in.queues[q.frame.group] = queue
 		in.wg.Go(func() {
 			var err error
 			respond := make(chan raft.RPCResponse, 1)
@@ -185,7 +185,7 @@ func (in *inbound) enqueue(q queuedAppend) {
 }
 
 // closeQueues closes the groups' queues, which ends their goroutines.
-func (in *inbound) closeQueues() {
+func (in *inboundConn) closeQueues() {
 	for _, queue := range in.queues {
 		if queue != nil {
 			close(queue)
@@ -194,22 +194,22 @@ func (in *inbound) closeQueues() {
 }
 
 // handleAppend replies to an AppendEntries request, which may be a heartbeat.
-func (in *inbound) handleAppend(q queuedAppend, respond chan raft.RPCResponse) error {
-	m := q.m.(*raft.AppendEntriesRequest)
-	in.mux.Groups[q.f.group].handOver.observeLeaderTerm(m.Term)
+func (in *inboundConn) handleAppend(q queuedAppend, respond chan raft.RPCResponse) error {
+	m := q.request.(*raft.AppendEntriesRequest)
+	in.mux.Groups[q.frame.group].handOver.observeLeaderTerm(m.Term)
 	if isHeartbeat(m) {
-		return in.handleHeartbeat(q.f, m, respond)
+		return in.handleHeartbeat(q.frame, m, respond)
 	}
-	if g := in.mux.Groups[q.f.group]; !g.adoptStaleAppend(m) {
+	if g := in.mux.Groups[q.frame.group]; !g.adoptStaleAppend(m) {
 		g.normalizeAppend(m)
 	}
-	err := in.handle(q.f, raft.RPC{Command: m, RespChan: respond}, respond)
+	err := in.dispatchToRaft(q.frame, raft.RPC{Command: m, RespChan: respond}, respond)
 	if n := len(m.Entries); n > 0 && err == nil {
 		in.mux.recorder.Note(&stages.Record{
-			Kind: stages.Receive, Group: q.f.group, Peer: in.mux.memberIndex(raft.ServerAddress(m.Addr)),
+			Kind: stages.Receive, Group: q.frame.group, Peer: in.mux.memberIndex(raft.ServerAddress(m.Addr)),
 			A: m.Entries[0].Index, B: m.Entries[n-1].Index,
 			T: [9]int64{
-				stages.ReceiveBegun: q.begun, stages.ReceiveDecoded: q.decoded,
+				stages.ReceiveBegun: q.readStartedAt, stages.ReceiveDecoded: q.decodedAt,
 				stages.ReceiveAnswered: in.mux.recorder.Now(),
 			},
 		})
@@ -217,8 +217,8 @@ func (in *inbound) handleAppend(q queuedAppend, respond chan raft.RPCResponse) e
 	return err
 }
 
-// handle passes a request to Raft's main loop and sends the reply.
-func (in *inbound) handle(f frame, rpc raft.RPC, respond <-chan raft.RPCResponse) error {
+// dispatchToRaft passes a request to Raft's main loop and sends the reply.
+func (in *inboundConn) dispatchToRaft(f frame, rpc raft.RPC, respond <-chan raft.RPCResponse) error {
 	select {
 	case in.mux.Groups[f.group].rpcCh <- rpc:
 		return in.awaitAndReply(f, respond)
@@ -228,17 +228,17 @@ func (in *inbound) handle(f frame, rpc raft.RPC, respond <-chan raft.RPCResponse
 }
 
 // awaitAndReply waits for the main loop's response to a request that it has received, and sends that response.
-func (in *inbound) awaitAndReply(f frame, respond <-chan raft.RPCResponse) error {
+func (in *inboundConn) awaitAndReply(f frame, respond <-chan raft.RPCResponse) error {
 	select {
 	case resp := <-respond:
 		in.mux.Groups[f.group].withholdLease(resp.Response)
-		return in.send(f, resp)
+		return in.sendReply(f, resp)
 	case <-in.mux.ctx.Done():
 		return raft.ErrTransportShutdown
 	}
 }
 
-func (in *inbound) send(f frame, resp raft.RPCResponse) error {
+func (in *inboundConn) sendReply(f frame, resp raft.RPCResponse) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	text := ""

@@ -10,37 +10,37 @@ import (
 
 // A peerClient sends requests to a peer over a connection that it dials on demand. There are two clients for each peer,
 // so that short, urgent messages do not wait behind log entries. All Raft groups share the clients.
-type lane struct {
+type peerClient struct {
 	mux  *Mux
 	addr string
 
 	dialMu sync.Mutex // held while dialing
 
 	mu     sync.Mutex // guards the fields below, and the fields of conn
-	conn   *outbound
+	conn   *outboundConn
 	lastID uint32
 }
 
 // An outboundConn is the current connection of a peerClient. Senders never block on the network: a goroutine writes
 // whatever the kernel does not accept immediately.
-type outbound struct {
+type outboundConn struct {
 	net.Conn
-	tryWrite func([]byte) (int, error) // writes as much as possible without blocking
-	pending  map[uint32]*pendingCall
-	out      []byte
-	spare    []byte
-	draining bool // whether writeBacklog is running; if so, it writes whatever is appended to out
+	tryWrite       func([]byte) (int, error) // writes as much as possible without blocking
+	pending        map[uint32]*pendingCall
+	out            []byte
+	spareBuf       []byte
+	writingBacklog bool // whether writeBacklog is running; if so, it writes whatever is appended to out
 }
 
 // A pendingCall is a request that waits for its reply.
 type pendingCall struct {
-	resp any
-	sent time.Time
-	done func(error) // called exactly once, when the reply arrives or the connection fails
+	resp   any
+	sentAt time.Time
+	done   func(error) // called exactly once, when the reply arrives or the connection fails
 }
 
 // send sends a request. Unless it returns an error, x.done will be called.
-func (n *lane) send(group uint8, kind byte, req any, x *pendingCall) error {
+func (n *peerClient) send(group uint8, kind byte, req any, x *pendingCall) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	c := n.conn
@@ -48,10 +48,10 @@ func (n *lane) send(group uint8, kind byte, req any, x *pendingCall) error {
 		return net.ErrClosed
 	}
 	n.lastID++
-	x.sent = time.Now()
+	x.sentAt = time.Now()
 	c.pending[n.lastID] = x
 	c.out = appendFrame(c.out, frame{id: n.lastID, group: group, kind: kind}, "", req)
-	if c.draining {
+	if c.writingBacklog {
 		return nil
 	}
 	written, err := c.tryWrite(c.out)
@@ -61,30 +61,30 @@ func (n *lane) send(group uint8, kind byte, req any, x *pendingCall) error {
 	}
 	c.out = c.out[:copy(c.out, c.out[written:])]
 	if len(c.out) > 0 {
-		c.draining = true
-		n.mux.wg.Go(func() { n.drain(c) })
+		c.writingBacklog = true
+		n.mux.wg.Go(func() { n.writeBacklog(c) })
 	}
-	c.trim()
+	c.releaseLargeBuffer()
 	return nil
 }
 
-// trim releases the write buffer if it is empty and has grown beyond 1 MiB.
-func (c *outbound) trim() {
+// releaseLargeBuffer releases the write buffer if it is empty and has grown beyond 1 MiB.
+func (c *outboundConn) releaseLargeBuffer() {
 	if len(c.out) == 0 && cap(c.out) > 1<<20 {
 		c.out = nil
 	}
 }
 
 // writeBacklog writes c.out to the connection, blocking as needed, until c.out is empty.
-func (n *lane) drain(c *outbound) {
+func (n *peerClient) writeBacklog(c *outboundConn) {
 	for {
 		n.mu.Lock()
 		b := c.out
-		c.out = c.spare[:0]
-		c.spare = nil
+		c.out = c.spareBuf[:0]
+		c.spareBuf = nil
 		if len(b) == 0 {
 			c.out = b
-			c.draining = false
+			c.writingBacklog = false
 			n.mu.Unlock()
 			return
 		}
@@ -95,14 +95,14 @@ func (n *lane) drain(c *outbound) {
 		}
 		if cap(b) <= 1<<20 {
 			n.mu.Lock()
-			c.spare = b[:0]
+			c.spareBuf = b[:0]
 			n.mu.Unlock()
 		}
 	}
 }
 
 // dial connects the client, unless it is already connected.
-func (n *lane) dial() error {
+func (n *peerClient) dial() error {
 	n.dialMu.Lock()
 	defer n.dialMu.Unlock()
 	n.mu.Lock()
@@ -115,21 +115,21 @@ func (n *lane) dial() error {
 	if err != nil {
 		return err
 	}
-	c := &outbound{
+	c := &outboundConn{
 		Conn: conn, tryWrite: nonblockingWriter(conn), pending: map[uint32]*pendingCall{},
 		out: n.mux.handshake(),
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.mux.goIfOpen(func() { n.drop(c, n.receive(c)) }) {
+	if !n.mux.goIfOpen(func() { n.dropConn(c, n.readReplies(c)) }) {
 		return net.ErrClosed
 	}
 	n.conn = c
 	return nil
 }
 
-// receive reads replies and completes their calls until the connection fails.
-func (n *lane) receive(c *outbound) error {
+// readReplies reads replies and completes their calls until the connection fails.
+func (n *peerClient) readReplies(c *outboundConn) error {
 	r := bufio.NewReader(c)
 	for {
 		f, err := readFrame(r)
@@ -157,7 +157,7 @@ func (n *lane) receive(c *outbound) error {
 }
 
 // dropConn closes c, removes it from the client and fails its pending calls with err.
-func (n *lane) drop(c *outbound, err error) {
+func (n *peerClient) dropConn(c *outboundConn, err error) {
 	n.mux.closeConn(c.Conn)
 	n.mu.Lock()
 	if n.conn == c {
@@ -175,14 +175,14 @@ func (n *lane) drop(c *outbound, err error) {
 }
 
 // closeIfOverdue closes the connection if a request sent before limit still has no reply.
-func (n *lane) closeIfOverdue(limit time.Time) {
+func (n *peerClient) closeIfOverdue(limit time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.conn == nil {
 		return
 	}
 	for _, x := range n.conn.pending {
-		if x.sent.Before(limit) {
+		if x.sentAt.Before(limit) {
 			n.conn.Close()
 			return
 		}
@@ -195,16 +195,16 @@ type roundTrip struct {
 	result chan error
 }
 
-var roundTrips = sync.Pool{New: func() any {
+var roundTripPool = sync.Pool{New: func() any {
 	t := &roundTrip{result: make(chan error, 1)}
 	t.done = func(err error) { t.result <- err }
 	return t
 }}
 
 // call sends a request and waits for its reply.
-func (n *lane) call(group uint8, kind byte, req, resp any) error {
-	t := roundTrips.Get().(*roundTrip)
-	defer roundTrips.Put(t)
+func (n *peerClient) call(group uint8, kind byte, req, resp any) error {
+	t := roundTripPool.Get().(*roundTrip)
+	defer roundTripPool.Put(t)
 	t.resp = resp
 	defer func() { t.resp = nil }()
 	if err := n.dial(); err != nil {

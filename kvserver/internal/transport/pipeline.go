@@ -36,19 +36,19 @@ const maxInFlight = 4
 
 // A pipeline sends entries to one follower without waiting for replies.
 type pipeline struct {
-	lane  *lane
-	group *Group
-	ready chan raft.AppendFuture
+	client          *peerClient
+	group           *Group
+	finishedFutures chan raft.AppendFuture
 
-	mu            sync.Mutex
-	slotFree      sync.Cond
-	err           error
-	inflight      int
-	awaited       []*appendFuture // the futures that the Raft library waits for, in the order of its calls
-	header        raft.RPCHeader
-	term          uint64 // term of the library's latest request; 0 before the first
-	lastSentIndex uint64 // index of the last entry sent
-	lastSentTerm  uint64 // term of the last entry sent
+	mu             sync.Mutex
+	slotFree       sync.Cond
+	err            error
+	inflight       int
+	awaitedFutures []*appendFuture // the futures that the Raft library waits for, in the order of its calls
+	header         raft.RPCHeader
+	term           uint64 // term of the library's latest request; 0 before the first
+	lastSentIndex  uint64 // index of the last entry sent
+	lastSentTerm   uint64 // term of the last entry sent
 	// requests sent before the leader's own write, which the library has not yet asked to send
 	sentAhead []*appendFuture
 }
@@ -56,7 +56,7 @@ type pipeline struct {
 // An appendFuture is one request of a pipeline.
 type appendFuture struct {
 	pendingCall
-	p          *pipeline
+	pipeline   *pipeline
 	req        *raft.AppendEntriesRequest
 	resp       raft.AppendEntriesResponse
 	trace      stages.Record // the request's trace record; zero if the request has no entries
@@ -67,7 +67,7 @@ type appendFuture struct {
 
 var _ raft.AppendFuture = (*appendFuture)(nil)
 
-func (f *appendFuture) Start() time.Time                      { return f.sent }
+func (f *appendFuture) Start() time.Time                      { return f.sentAt }
 func (f *appendFuture) Request() *raft.AppendEntriesRequest   { return f.req }
 func (f *appendFuture) Response() *raft.AppendEntriesResponse { return &f.resp }
 
@@ -77,8 +77,8 @@ func (f *appendFuture) Error() error {
 	return f.err
 }
 
-func newPipeline(l *Group, n *lane) *pipeline {
-	p := &pipeline{group: l, lane: n, ready: make(chan raft.AppendFuture, 32*maxInFlight)}
+func newPipeline(l *Group, n *peerClient) *pipeline {
+	p := &pipeline{group: l, client: n, finishedFutures: make(chan raft.AppendFuture, 32*maxInFlight)}
 	p.slotFree.L = &p.mu
 	l.pipelinesMu.Lock()
 	l.pipelines[p] = struct{}{}
@@ -87,7 +87,7 @@ func newPipeline(l *Group, n *lane) *pipeline {
 }
 
 // Consumer implements [raft.AppendPipeline].
-func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.finishedFutures }
 
 // Close implements [raft.AppendPipeline].
 func (p *pipeline) Close() error {
@@ -116,8 +116,8 @@ func (p *pipeline) AppendEntries(
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if f := p.claimSentAhead(req); f != nil {
-		p.awaited = append(p.awaited, f)
-		p.deliver()
+		p.awaitedFutures = append(p.awaitedFutures, f)
+		p.deliverFinished()
 		return f, nil
 	}
 	for p.inflight >= maxInFlight && p.err == nil {
@@ -127,7 +127,7 @@ func (p *pipeline) AppendEntries(
 	if err != nil {
 		return nil, err
 	}
-	p.awaited = append(p.awaited, f)
+	p.awaitedFutures = append(p.awaitedFutures, f)
 	p.header = req.RPCHeader
 	end := req.PrevLogEntry
 	endTerm := req.PrevLogTerm
@@ -158,7 +158,7 @@ func (p *pipeline) claimSentAhead(req *raft.AppendEntriesRequest) *appendFuture 
 			if end := f.req.Entries[len(f.req.Entries)-1]; end.Index == last.Index && end.Term == last.Term {
 				f.req = req
 				p.sentAhead = p.sentAhead[i+1:]
-				p.group.numClaimed.Add(uint64(i) + 1)
+				p.group.numSentAheadUsed.Add(uint64(i) + 1)
 				return f
 			}
 		}
@@ -170,18 +170,18 @@ func (p *pipeline) claimSentAhead(req *raft.AppendEntriesRequest) *appendFuture 
 // send sends a request. The caller holds mu, so that requests keep their order.
 func (p *pipeline) send(req *raft.AppendEntriesRequest) (*appendFuture, error) {
 	if p.group.handOver.isMuted(req.Term) {
-		p.fail(errMuted)
+		p.fail(errLeadershipGivenUp)
 	}
 	if p.err != nil {
 		return nil, p.err
 	}
-	f := &appendFuture{p: p, req: req, finishedCh: make(chan struct{})}
+	f := &appendFuture{pipeline: p, req: req, finishedCh: make(chan struct{})}
 	f.pendingCall.resp = &f.resp
 	f.done = f.finish
 	if len(req.Entries) > 0 {
-		f.trace = p.group.newSendRecord(p.lane.addr, req)
+		f.trace = p.group.newSendRecord(p.client.addr, req)
 	}
-	if err := p.lane.send(p.group.group, kindAppend, req, &f.pendingCall); err != nil {
+	if err := p.client.send(p.group.shard, kindAppend, req, &f.pendingCall); err != nil {
 		p.fail(err)
 		return nil, err
 	}
@@ -192,7 +192,7 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest) (*appendFuture, error) {
 
 // finish records the reply or the error, and completes the future.
 func (f *appendFuture) finish(err error) {
-	p := f.p
+	p := f.pipeline
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f.finished = true
@@ -205,25 +205,25 @@ func (f *appendFuture) finish(err error) {
 	}
 	close(f.finishedCh)
 	p.inflight--
-	p.deliver()
+	p.deliverFinished()
 	p.slotFree.Signal()
 }
 
 // deliverFinished passes finished requests to the Raft library, in the order of its calls. The caller holds mu.
-func (p *pipeline) deliver() {
+func (p *pipeline) deliverFinished() {
 	n := 0
-	for n < len(p.awaited) && p.awaited[n].finished {
+	for n < len(p.awaitedFutures) && p.awaitedFutures[n].finished {
 		select {
-		case p.ready <- p.awaited[n]:
+		case p.finishedFutures <- p.awaitedFutures[n]:
 			n++
 		default: // the channel is full, so the library has stopped reading from this pipeline
 			p.fail(raft.ErrPipelineShutdown)
 			return
 		}
 	}
-	rest := copy(p.awaited, p.awaited[n:])
-	clear(p.awaited[rest:])
-	p.awaited = p.awaited[:rest]
+	rest := copy(p.awaitedFutures, p.awaitedFutures[n:])
+	clear(p.awaitedFutures[rest:])
+	p.awaitedFutures = p.awaitedFutures[:rest]
 }
 
 // sendAhead sends entries before the Raft library asks to send them. It does nothing unless the pipeline is healthy and

@@ -59,7 +59,7 @@ func (l *Group) skipOutdatedSnapshot(
 // earlier term, it raises a's term to the current one and returns true.
 func (l *Group) adoptStaleAppend(a *raft.AppendEntriesRequest) bool {
 	r := l.fastPath.raft.Load()
-	if !l.acceptStale || r == nil || a.Term >= r.CurrentTerm() {
+	if !l.acceptStaleTerm || r == nil || a.Term >= r.CurrentTerm() {
 		return false
 	}
 	a.Term = r.CurrentTerm()

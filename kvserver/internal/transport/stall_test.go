@@ -15,11 +15,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestFollowerCatchesUpAfterAStall makes a write to a follower's log hang and then fail, like an I/O timeout. With the
+// TestFollowerCatchesUpAfterAStalledDiskWrite makes a write to a follower's log hang and then fail, like an I/O timeout. With the
 // library's transport, the leader may then never send that follower another entry (hashicorp/raft#612): its pipeline
 // waits for a free slot, but the goroutine that frees slots exited after the follower's rejection. With
 // BROWNOUT_BUGS=1, the test also measures how often that happens.
-func TestFollowerCatchesUpAfterAStall(t *testing.T) {
+func TestFollowerCatchesUpAfterAStalledDiskWrite(t *testing.T) {
 	tries := 3
 	if os.Getenv("BROWNOUT_BUGS") != "" {
 		tries = 30
@@ -35,7 +35,7 @@ func TestFollowerCatchesUpAfterAStall(t *testing.T) {
 			}
 			behind := 0
 			for range tries {
-				if !catchesUp(t, library, 5*time.Second) {
+				if !followerCatchesUpAfterStall(t, library, 5*time.Second) {
 					behind++
 				}
 			}
@@ -43,17 +43,17 @@ func TestFollowerCatchesUpAfterAStall(t *testing.T) {
 				inFlight, behind, tries)
 		}
 	}
-	kvTransport := func() (raft.Transport, raft.ServerAddress) { p := newPeer(t, time.Second); return p, p.addr }
+	kvTransport := func() (raft.Transport, raft.ServerAddress) { p := newTestPeer(t, time.Second); return p, p.addr }
 	for try := range tries {
-		if !catchesUp(t, kvTransport, testTimeout) {
+		if !followerCatchesUpAfterStall(t, kvTransport, testTimeout) {
 			t.Fatalf("try %d: the follower stayed behind", try+1)
 		}
 	}
 	t.Logf("kvserver's transport: the follower caught up in all of %d tries", tries)
 }
 
-// catchesUp reports whether a follower catches up within timeout after one disk stall, while its leader keeps writing.
-func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress), timeout time.Duration) bool {
+// followerCatchesUpAfterStall reports whether a follower catches up within timeout after one disk stall, while its leader keeps writing.
+func followerCatchesUpAfterStall(t *testing.T, connect func() (raft.Transport, raft.ServerAddress), timeout time.Duration) bool {
 	t.Helper()
 	var nodes [2]*raft.Raft
 	var logs [2]*blockingLogStore

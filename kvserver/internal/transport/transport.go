@@ -32,33 +32,33 @@ type Mux struct {
 	peerTimeout time.Duration
 	Groups      []*Group // the transport of each Raft group, indexed by shard
 
-	recorder *stages.Recorder
-	members  map[string]uint8 // maps a node's address to its index in the trace file's list of members
+	recorder      *stages.Recorder
+	memberIndexes map[string]uint8 // maps a node's address to its index in the trace file's list of members
 
-	health      atomic.Pointer[func(Probe) Health]
-	pausedUntil atomic.Pointer[time.Time] // no handover should start before this time; nil if no pause was requested
+	healthReporter atomic.Pointer[func(Probe) Health]
+	pausedUntil    atomic.Pointer[time.Time] // no handover should start before this time; nil if no pause was requested
 
 	ctx    context.Context // canceled when the Mux shuts down
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // tracks all goroutines of the Mux
 
-	mu    sync.Mutex
-	conns map[net.Conn]struct{}
-	lanes map[raft.ServerAddress]*[2]*lane
+	mu      sync.Mutex
+	conns   map[net.Conn]struct{}
+	clients map[raft.ServerAddress]*[2]*peerClient
 }
 
 // A Group is the [raft.Transport] of one Raft group.
 type Group struct {
 	*Mux
-	group       uint8
-	rpcCh       chan raft.RPC
-	fastPath    *heartbeatFastPath
-	embargo     *voteEmbargo // nil if leases are not in use
-	acceptStale bool         // enables the planted bug that accepts entries from an earlier term
-	handOver    handOverState
+	shard           uint8
+	rpcCh           chan raft.RPC
+	fastPath        *heartbeatFastPath
+	voteGuard       *restartVoteGuard // nil if leases are not in use
+	acceptStaleTerm bool              // enables the planted bug that accepts entries from an earlier term
+	handOver        handOverState
 
 	// These count the requests that SendAhead has sent, and those of them that Raft later asked to send.
-	numSentAhead, numClaimed atomic.Uint64
+	numSentAhead, numSentAheadUsed atomic.Uint64
 
 	pipelinesMu sync.Mutex
 	pipelines   map[*pipeline]struct{}
@@ -67,8 +67,8 @@ type Group struct {
 // These constants index the two peerClients of a peer: one for heartbeats and control requests, and one for log
 // entries.
 const (
-	urgentLane = iota
-	entriesLane
+	controlClient = iota
+	entriesClient
 )
 
 // Config holds the settings of a [Mux].
@@ -91,17 +91,17 @@ func Listen(c Config, log hclog.Logger, recorder *stages.Recorder) (*Mux, error)
 	}
 	l := &Mux{
 		addr: c.Addr, ln: ln, log: log, rpcTimeout: c.RPCTimeout, peerTimeout: c.PeerTimeout,
-		conns: map[net.Conn]struct{}{}, lanes: map[raft.ServerAddress]*[2]*lane{},
-		recorder: recorder, members: map[string]uint8{},
+		conns: map[net.Conn]struct{}{}, clients: map[raft.ServerAddress]*[2]*peerClient{},
+		recorder: recorder, memberIndexes: map[string]uint8{},
 	}
 	for i := range c.Groups {
 		l.Groups = append(l.Groups, &Group{
-			Mux: l, group: uint8(i), rpcCh: make(chan raft.RPC), pipelines: map[*pipeline]struct{}{},
-			fastPath: newHeartbeatFastPath(c), embargo: newVoteEmbargo(c), acceptStale: c.AcceptStale,
+			Mux: l, shard: uint8(i), rpcCh: make(chan raft.RPC), pipelines: map[*pipeline]struct{}{},
+			fastPath: newHeartbeatFastPath(c), voteGuard: newRestartVoteGuard(c), acceptStaleTerm: c.AcceptStale,
 		})
 	}
 	for i, addr := range c.Members {
-		l.members[addr] = uint8(i)
+		l.memberIndexes[addr] = uint8(i)
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.wg.Go(l.serve)
@@ -189,8 +189,8 @@ func (l *Mux) expireRequests() {
 			return
 		case now := <-tick.C:
 			l.mu.Lock()
-			var all []*lane
-			for _, pair := range l.lanes {
+			var all []*peerClient
+			for _, pair := range l.clients {
 				all = append(all, pair[:]...)
 			}
 			l.mu.Unlock()
@@ -213,20 +213,20 @@ func hostPort(addr raft.ServerAddress) raft.ServerAddress {
 // memberIndex returns a node's index in the trace file's list of members, or stages.NoPeer for a node that was added
 // later.
 func (l *Mux) memberIndex(addr raft.ServerAddress) uint8 {
-	if i, ok := l.members[string(hostPort(addr))]; ok {
+	if i, ok := l.memberIndexes[string(hostPort(addr))]; ok {
 		return i
 	}
 	return stages.NoPeer
 }
 
-func (l *Mux) lane(addr raft.ServerAddress, which int) *lane {
+func (l *Mux) clientFor(addr raft.ServerAddress, which int) *peerClient {
 	addr = hostPort(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	pair := l.lanes[addr]
+	pair := l.clients[addr]
 	if pair == nil {
-		pair = &[2]*lane{{mux: l, addr: string(addr)}, {mux: l, addr: string(addr)}}
-		l.lanes[addr] = pair
+		pair = &[2]*peerClient{{mux: l, addr: string(addr)}, {mux: l, addr: string(addr)}}
+		l.clients[addr] = pair
 	}
 	return pair[which]
 }
@@ -251,17 +251,17 @@ func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 	resp *raft.AppendEntriesResponse,
 ) error {
 	if l.handOver.isMuted(req.Term) {
-		return errMuted
+		return errLeadershipGivenUp
 	}
-	which := entriesLane
+	which := entriesClient
 	if isHeartbeat(req) {
-		which = urgentLane
+		which = controlClient
 	}
 	if len(req.Entries) == 0 {
-		return l.lane(addr, which).call(l.group, kindAppend, req, resp)
+		return l.clientFor(addr, which).call(l.shard, kindAppend, req, resp)
 	}
 	rec := l.newSendRecord(string(addr), req)
-	err := l.lane(addr, which).call(l.group, kindAppend, req, resp)
+	err := l.clientFor(addr, which).call(l.shard, kindAppend, req, resp)
 	if err == nil {
 		// The method call does not report when the request was written, so the write counts as network time.
 		rec.T[stages.SendDone] = rec.T[stages.SendBegun]
@@ -274,7 +274,7 @@ func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 // newSendRecord starts the trace record for sending the entries of req to a peer.
 func (l *Group) newSendRecord(addr string, req *raft.AppendEntriesRequest) stages.Record {
 	return stages.Record{
-		Kind: stages.Send, Group: l.group, Peer: l.memberIndex(raft.ServerAddress(addr)),
+		Kind: stages.Send, Group: l.shard, Peer: l.memberIndex(raft.ServerAddress(addr)),
 		A: req.Entries[0].Index, B: req.Entries[len(req.Entries)-1].Index,
 		T: [9]int64{stages.SendBegun: l.recorder.Now()},
 	}
@@ -282,7 +282,7 @@ func (l *Group) newSendRecord(addr string, req *raft.AppendEntriesRequest) stage
 
 // AppendEntriesPipeline implements [raft.Transport].
 func (l *Group) AppendEntriesPipeline(_ raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
-	n := l.lane(addr, entriesLane)
+	n := l.clientFor(addr, entriesClient)
 	if err := n.dial(); err != nil {
 		return nil, err
 	}
@@ -304,7 +304,9 @@ func (l *Group) SendAhead(logs []*raft.Log, commit uint64) {
 }
 
 // SentAhead returns how many messages SendAhead has sent, and how many of those Raft later asked to send.
-func (l *Group) SentAhead() (sent, claimed uint64) { return l.numSentAhead.Load(), l.numClaimed.Load() }
+func (l *Group) SentAhead() (sent, claimed uint64) {
+	return l.numSentAhead.Load(), l.numSentAheadUsed.Load()
+}
 
 // RequestVote implements [raft.Transport].
 func (l *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest,
@@ -313,21 +315,21 @@ func (l *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.
 	if err := l.handOver.checkVote(req); err != nil {
 		return err
 	}
-	return l.lane(addr, urgentLane).call(l.group, kindVote, req, resp)
+	return l.clientFor(addr, controlClient).call(l.shard, kindVote, req, resp)
 }
 
 // RequestPreVote implements [raft.WithPreVote].
 func (l *Group) RequestPreVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse,
 ) error {
-	return l.lane(addr, urgentLane).call(l.group, kindPreVote, req, resp)
+	return l.clientFor(addr, controlClient).call(l.shard, kindPreVote, req, resp)
 }
 
 // TimeoutNow implements [raft.Transport].
 func (l *Group) TimeoutNow(_ raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest,
 	resp *raft.TimeoutNowResponse,
 ) error {
-	return l.lane(addr, urgentLane).call(l.group, kindTimeoutNow, req, resp)
+	return l.clientFor(addr, controlClient).call(l.shard, kindTimeoutNow, req, resp)
 }
 
 // InstallSnapshot implements [raft.Transport]. It uses a separate connection for each snapshot.
@@ -341,7 +343,7 @@ func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *r
 	defer l.closeConn(conn)
 	const bytesPerTimeout = 256 << 10 // the transfer gets one RPC timeout for each 256 KiB
 	conn.SetDeadline(time.Now().Add(l.rpcTimeout * time.Duration(max(1, req.Size/bytesPerTimeout))))
-	if _, err := conn.Write(appendFrame(l.handshake(), frame{id: 1, group: l.group, kind: kindSnapshot}, "",
+	if _, err := conn.Write(appendFrame(l.handshake(), frame{id: 1, group: l.shard, kind: kindSnapshot}, "",
 		req)); err != nil {
 		return err
 	}

@@ -106,14 +106,14 @@ func FuzzReadFrame(f *testing.F) {
 }
 
 // A testPeer is one group's transport, whose incoming requests the test answers in place of Raft.
-type peer struct {
+type testPeer struct {
 	*Group
 	addr raft.ServerAddress
 }
 
-func newPeer(t *testing.T, timeout time.Duration) peer {
+func newTestPeer(t *testing.T, timeout time.Duration) testPeer {
 	t.Helper()
-	return newPeers(t, func(c *Config) {
+	return newTestPeers(t, func(c *Config) {
 		if timeout > 0 {
 			c.RPCTimeout = timeout
 		}
@@ -121,7 +121,7 @@ func newPeer(t *testing.T, timeout time.Duration) peer {
 }
 
 // newTestPeers starts a Mux and returns one testPeer for each of its groups.
-func newPeers(t *testing.T, tune func(*Config)) (groups []peer) {
+func newTestPeers(t *testing.T, tune func(*Config)) (groups []testPeer) {
 	t.Helper()
 	c := Config{Addr: "127.0.0.1:0", Groups: 1, RPCTimeout: testTimeout, PeerTimeout: testTimeout, Heartbeat: time.Second}
 	tune(&c)
@@ -131,13 +131,13 @@ func newPeers(t *testing.T, tune func(*Config)) (groups []peer) {
 	}
 	t.Cleanup(func() { l.Close() })
 	for _, g := range l.Groups {
-		groups = append(groups, peer{g, raft.ServerAddress(l.ln.Addr().String())})
+		groups = append(groups, testPeer{g, raft.ServerAddress(l.ln.Addr().String())})
 	}
 	return groups
 }
 
-// answer receives one request, replies with resp and err, and returns the request.
-func (p peer) answer(t *testing.T, resp any, err error) any {
+// answerNextRequest receives one request, replies with resp and err, and returns the request.
+func (p testPeer) answerNextRequest(t *testing.T, resp any, err error) any {
 	t.Helper()
 	select {
 	case rpc := <-p.Consumer():
@@ -163,8 +163,8 @@ func makeAppendRequest(term, prev, prevTerm uint64, logs ...*raft.Log) *raft.App
 var successReply = &raft.AppendEntriesResponse{RPCHeader: testHeader, Term: 2, Success: true}
 
 func TestRPCReturnsThePeersError(t *testing.T) {
-	a, b := newPeer(t, 0), newPeer(t, 0)
-	go b.answer(t, &raft.RequestVoteResponse{}, errors.New("no vote for you"))
+	a, b := newTestPeer(t, 0), newTestPeer(t, 0)
+	go b.answerNextRequest(t, &raft.RequestVoteResponse{}, errors.New("no vote for you"))
 	var resp raft.RequestVoteResponse
 	if err := a.RequestVote("b", b.addr, sampleMessages()[kindVote][0].(*raft.RequestVoteRequest), &resp); err == nil ||
 		err.Error() != "no vote for you" {
@@ -172,20 +172,20 @@ func TestRPCReturnsThePeersError(t *testing.T) {
 	}
 }
 
-func TestUnansweredRequestTimesOutAndLaneReconnects(t *testing.T) {
-	a, b := newPeer(t, 50*time.Millisecond), newPeer(t, 0)
+func TestUnansweredRequestTimesOutAndClientReconnects(t *testing.T) {
+	a, b := newTestPeer(t, 50*time.Millisecond), newTestPeer(t, 0)
 	var resp raft.AppendEntriesResponse
 	if err := a.AppendEntries("b", b.addr, makeAppendRequest(2, 4, 1), &resp); err == nil {
 		t.Error("a request that was never answered had no error")
 	}
-	go b.answer(t, successReply, nil) // consumes the request that timed out on the old connection
-	go b.answer(t, successReply, nil)
+	go b.answerNextRequest(t, successReply, nil) // consumes the request that timed out on the old connection
+	go b.answerNextRequest(t, successReply, nil)
 	eventually(t, "new connection",
 		func() bool { return a.AppendEntries("b", b.addr, makeAppendRequest(2, 4, 1), &resp) == nil })
 }
 
 func TestLargeSendsDoNotBlockWhenPeerDoesNotRead(t *testing.T) {
-	a := newPeer(t, 0)
+	a := newTestPeer(t, 0)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -233,8 +233,8 @@ func TestLargeSendsDoNotBlockWhenPeerDoesNotRead(t *testing.T) {
 
 // TestEntriesSentBeforeLeaderWriteAreNotSentAgain checks that entries that SendAhead sends are sent only once, and that
 // Raft gets their reply when it asks to send them.
-func TestSendAhead(t *testing.T) {
-	a, b := newPeer(t, 0), newPeer(t, 0)
+func TestEntriesSentBeforeLeaderWriteAreNotSentAgain(t *testing.T) {
+	a, b := newTestPeer(t, 0), newTestPeer(t, 0)
 	pl, err := a.AppendEntriesPipeline("b", b.addr)
 	if err != nil {
 		t.Fatal(err)
@@ -262,7 +262,7 @@ func TestSendAhead(t *testing.T) {
 
 	a.SendAhead(makeEntries(2, 5), 4) // not sent: the follower's position is unknown before the first request
 	first := ask(makeAppendRequest(2, 4, 1))
-	b.answer(t, successReply, nil)
+	b.answerNextRequest(t, successReply, nil)
 	ready(first)
 	a.SendAhead(makeEntries(2, 6), 4) // not sent: it would leave a gap
 	a.SendAhead(makeEntries(3, 5), 4) // not sent: the term differs
@@ -273,11 +273,11 @@ func TestSendAhead(t *testing.T) {
 	a.SendAhead(makeEntries(2, 5, 6), 4)
 	want := makeAppendRequest(2, 4, 1, makeEntries(2, 5, 6)...)
 	want.LeaderCommitIndex = 4
-	if diff := cmp.Diff(any(want), b.answer(t, successReply, nil)); diff != "" {
+	if diff := cmp.Diff(any(want), b.answerNextRequest(t, successReply, nil)); diff != "" {
 		t.Errorf("message sent ahead (-want +got):\n%s", diff)
 	}
 	empty := ask(makeAppendRequest(2, 4, 1))
-	b.answer(t, successReply, nil)
+	b.answerNextRequest(t, successReply, nil)
 	ready(empty) // this reply is delivered first, although the request sent ahead was answered earlier
 	claimed := ask(makeAppendRequest(2, 4, 1, makeEntries(2, 5, 6)...))
 	ready(claimed)
@@ -285,31 +285,31 @@ func TestSendAhead(t *testing.T) {
 	a.SendAhead(makeEntries(2, 7), 6)
 	a.SendAhead(makeEntries(2, 8), 6)
 	both := ask(makeAppendRequest(2, 6, 2, makeEntries(2, 7, 8)...))
-	b.answer(t, successReply, nil)
+	b.answerNextRequest(t, successReply, nil)
 	if n := len(pl.Consumer()); n != 0 {
 		t.Errorf("%d requests are ready before the follower has all of them", n)
 	}
-	b.answer(t, successReply, nil)
+	b.answerNextRequest(t, successReply, nil)
 	ready(both)
 	if n := len(both.Request().Entries); n != 2 {
 		t.Errorf("what is ready has %d entries, want both", n)
 	}
-	if e, c := a.numSentAhead.Load(), a.numClaimed.Load(); e != 3 || c != 3 {
+	if e, c := a.numSentAhead.Load(), a.numSentAheadUsed.Load(); e != 3 || c != 3 {
 		t.Errorf("sent ahead %d, asked for %d; want 3 and 3", e, c)
 	}
 
 	// A request that does not match the one sent ahead is sent normally.
 	a.SendAhead(makeEntries(2, 9), 6)
-	b.answer(t, successReply, nil)
+	b.answerNextRequest(t, successReply, nil)
 	longer := ask(makeAppendRequest(2, 8, 2, makeEntries(2, 9, 10)...))
-	if got := b.answer(t, successReply, nil).(*raft.AppendEntriesRequest); len(got.Entries) != 2 {
+	if got := b.answerNextRequest(t, successReply, nil).(*raft.AppendEntriesRequest); len(got.Entries) != 2 {
 		t.Errorf("sent %d entries, want 2", len(got.Entries))
 	}
 	ready(longer)
 
 	// Raft also gets the rejection of a request that was sent ahead.
 	a.SendAhead(makeEntries(2, 11), 6)
-	b.answer(t, &raft.AppendEntriesResponse{RPCHeader: testHeader, Term: 3}, nil)
+	b.answerNextRequest(t, &raft.AppendEntriesResponse{RPCHeader: testHeader, Term: 3}, nil)
 	refused := ask(makeAppendRequest(2, 10, 2, makeEntries(2, 11)...))
 	ready(refused)
 	if resp := refused.Response(); resp.Success || resp.Term != 3 {
@@ -333,10 +333,10 @@ func TestSendAhead(t *testing.T) {
 	}
 }
 
-// TestPeersMustHaveTheSameShards checks that a connection is rejected if its handshake has a different number of shards
+// TestHandshakeRejectsDifferentShardCountOrProtocolVersion checks that a connection is rejected if its handshake has a different number of shards
 // or another protocol version.
-func TestPeersMustHaveTheSameShards(t *testing.T) {
-	l := newPeers(t, func(c *Config) { c.Groups = 2 })[0]
+func TestHandshakeRejectsDifferentShardCountOrProtocolVersion(t *testing.T) {
+	l := newTestPeers(t, func(c *Config) { c.Groups = 2 })[0]
 	for _, tt := range []struct{ greeting, want string }{
 		{peerMagic + "\x03", "the peer is configured with 3 shards, this node with 2"},
 		{"brk1\x02", errMalformedMessage.Error()},

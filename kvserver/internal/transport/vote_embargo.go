@@ -11,24 +11,24 @@ import (
 // A follower that accepts a leader's message guarantees not to vote for another node until the resulting lease expires.
 // A new process does not know which guarantees its predecessor gave, so it refuses to vote for the length of one lease.
 // Its own election timeout is longer than that anyway. Only a node that has never run before is exempt.
-type voteEmbargo struct {
-	until           time.Time
+type restartVoteGuard struct {
+	refuseUntil     time.Time
 	firstStartKnown chan struct{} // closed by SetFirstStart, once it is known whether the node has run before
 }
 
 // newRestartVoteGuard returns a guard that refuses votes for the length of one lease, or nil if leases are not in use.
-func newVoteEmbargo(c Config) *voteEmbargo {
+func newRestartVoteGuard(c Config) *restartVoteGuard {
 	if c.Lease == 0 {
 		return nil
 	}
-	return &voteEmbargo{until: time.Now().Add(c.Lease), firstStartKnown: make(chan struct{})}
+	return &restartVoteGuard{refuseUntil: time.Now().Add(c.Lease), firstStartKnown: make(chan struct{})}
 }
 
 // SetFirstStart sets whether the group runs on this node for the first time. Vote requests wait for this call.
 func (l *Group) SetFirstStart(fresh bool) {
-	if a := l.embargo; a != nil {
+	if a := l.voteGuard; a != nil {
 		if fresh {
-			a.until = time.Time{}
+			a.refuseUntil = time.Time{}
 		}
 		close(a.firstStartKnown)
 	}
@@ -36,8 +36,8 @@ func (l *Group) SetFirstStart(fresh bool) {
 
 // rejectVoteAfterRestart returns a rejection if m is a vote or pre-vote request and the node restarted less than one
 // lease ago. Otherwise it returns nil.
-func (l *Group) refuseVoteDuringEmbargo(m any) any {
-	a := l.embargo
+func (l *Group) rejectVoteAfterRestart(m any) any {
+	a := l.voteGuard
 	if a == nil {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (l *Group) refuseVoteDuringEmbargo(m any) any {
 	case <-a.firstStartKnown:
 	case <-l.ctx.Done():
 	}
-	if time.Now().After(a.until) {
+	if time.Now().After(a.refuseUntil) {
 		return nil
 	}
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
