@@ -61,7 +61,7 @@ func TestRunStopsAfterCountOrDurationAndRejectsWrongReplies(t *testing.T) {
 		v := "value of " + words[1]
 		return fmt.Sprintf("$%d\r\n%s\r\n", len(v), v)
 	}
-	t.Run("a count of commands, each once", func(t *testing.T) {
+	t.Run("a fixed number of commands are each sent once", func(t *testing.T) {
 		seen := make(chan string, 1000)
 		recordKey := func(words []string) string { seen <- words[1]; return answer(words) }
 		got, err := Run(Spec{Conns: []net.Conn{dialFakeServer(t, recordKey), dialFakeServer(t, recordKey)}, Clients: 5, Count: 100, Command: get, Want: "$"})
@@ -76,7 +76,7 @@ func TestRunStopsAfterCountOrDurationAndRejectsWrongReplies(t *testing.T) {
 			t.Errorf("%d different commands came, want 100", len(distinct))
 		}
 	})
-	t.Run("a time", func(t *testing.T) {
+	t.Run("the load runs for a fixed duration", func(t *testing.T) {
 		got, err := Run(Spec{Conns: []net.Conn{dialFakeServer(t, answer)}, Clients: 2, Warm: time.Millisecond, Time: time.Second, Command: get, Want: "$"})
 		if err != nil || got.Ops == 0 || got.Elapsed != time.Second {
 			t.Errorf("Run = %d in %v, %v; want some in 1s", got.Ops, got.Elapsed, err)
