@@ -23,13 +23,13 @@ func TestClassifyStallSplitsSchedulingDelayByCause(t *testing.T) {
 		now, noCPU, lastExpiry, used, collected int64 // all in ms; now and lastExpiry count from the due time of 100 ms
 		want                                    []Record
 	}{
-		{"a busy CPU", 7, 7, 6, 0, 0, []Record{stall(NoCPU, 100, 107)}},
-		{"stopped", 50, 0, 50, 0, 0, []Record{stall(Stopped, 100, 150)}},
-		{"collection", 50, 0, 0, 0, 49, []Record{stall(Collecting, 100, 150)}},
-		{"stopped on its way back", 50, 0, 0, 2, 0, []Record{stall(Stopped, 100, 150)}},
-		{"other goroutines", 5, 0, 0, 0, 0, []Record{stall(Busy, 100, 105)}},
-		{"other goroutines for long", 50, 0, 0, 49, 0, []Record{stall(Busy, 100, 150)}},
-		{"one after the other", 60, 10, 40, 0, 15, []Record{stall(NoCPU, 100, 110), stall(Stopped, 110, 140), stall(Collecting, 140, 160)}},
+		{"waiting for a CPU", 7, 7, 6, 0, 0, []Record{stall(NoCPU, 100, 107)}},
+		{"the process is stopped", 50, 0, 50, 0, 0, []Record{stall(Stopped, 100, 150)}},
+		{"a GC pause", 50, 0, 0, 0, 49, []Record{stall(Collecting, 100, 150)}},
+		{"stopped while returning from the kernel", 50, 0, 0, 2, 0, []Record{stall(Stopped, 100, 150)}},
+		{"briefly delayed by other goroutines", 5, 0, 0, 0, 0, []Record{stall(Busy, 100, 105)}},
+		{"long delay by other goroutines", 50, 0, 0, 49, 0, []Record{stall(Busy, 100, 150)}},
+		{"CPU wait, stop and GC pause in sequence", 60, 10, 40, 0, 15, []Record{stall(NoCPU, 100, 110), stall(Stopped, 110, 140), stall(Collecting, 140, 160)}},
 	} {
 		got := classifyStall(100*ms, (100+tt.now)*ms, tt.noCPU*ms, (100+tt.lastExpiry)*ms, tt.used*ms,
 			func() int64 { return tt.collected * ms })
