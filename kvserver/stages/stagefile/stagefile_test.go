@@ -7,10 +7,10 @@ import (
 
 func TestReadRejectsInvalidTraceFiles(t *testing.T) {
 	for name, b := range map[string]string{
-		"no header":           string((&Record{Kind: Store}).Append(nil)),
-		"another format":      "{\"format\":\"x/1\"}\n",
-		"not a header":        "{...}\n",
-		"a kind that is none": "{\"format\":\"" + Format + "\"}\n" + string((&Record{Kind: kindLimit}).Append(nil)),
+		"no header":              string((&Record{Kind: Store}).Append(nil)),
+		"an unknown format":      "{\"format\":\"x/1\"}\n",
+		"a malformed header":     "{...}\n",
+		"an unknown record kind": "{\"format\":\"" + Format + "\"}\n" + string((&Record{Kind: kindLimit}).Append(nil)),
 	} {
 		if err := Read(bytes.NewReader([]byte(b)), func(*Header, *Record) {}); err == nil {
 			t.Errorf("%s: no error", name)
