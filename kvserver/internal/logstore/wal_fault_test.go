@@ -59,13 +59,13 @@ func TestWALChangesAreAtomicUnderDiskFailures(t *testing.T) {
 		want   entryTerms
 	}{
 		{"append", func(s raft.LogStore) error { return s.StoreLogs(makeLogs(11, 12, 2)) }, append(old[:10:10], 2, 2)},
-		{"replace the end", func(s raft.LogStore) error {
+		{"replace the last entries", func(s raft.LogStore) error {
 			if err := s.DeleteRange(6, 10); err != nil {
 				return err
 			}
 			return s.StoreLogs(makeLogs(6, 7, 2))
 		}, append(old[:5:5], 2, 2)},
-		{"fill a file", func(s raft.LogStore) error { return s.StoreLogs(large) }, append(old[:10:10], 2, 2, 2)},
+		{"fill a segment", func(s raft.LogStore) error { return s.StoreLogs(large) }, append(old[:10:10], 2, 2, 2)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -131,7 +131,7 @@ func TestPowerLossDuringAppendKeepsSyncedEntries(t *testing.T) {
 	}
 	t.Parallel()
 	const synced = 3000 // the segment's index for this many entries takes 24 sectors
-	for name, size := range map[string]int{"of some sectors": 2000, "that fills the file": 1000 << 10} {
+	for name, size := range map[string]int{"an append of a few sectors": 2000, "that fills the file": 1000 << 10} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir, disk := t.TempDir(), &faultyDisk{}

@@ -55,11 +55,11 @@ func TestWALRecoversFromFailedAppend(t *testing.T) {
 		ok   int64  // how many operations of the failing append (a write, then a sync) succeed
 		long bool   // whether the stored entries fill several segments
 	}{
-		{"its write", 10, 0, false},
-		{"its sync", 10, 1, false},
-		{"the first write of all", 0, 0, false},
-		{"the first sync of all", 0, 1, false},
-		{"in a later file", 3000, 1, true},
+		{"the write fails", 10, 0, false},
+		{"the sync fails", 10, 1, false},
+		{"the first write to an empty log fails", 0, 0, false},
+		{"the first sync of an empty log fails", 0, 1, false},
+		{"the sync fails in a later segment", 3000, 1, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -34,8 +34,8 @@ func TestFailedWALWriteIsRetriedOnlyOnENOMEM(t *testing.T) {
 		n    int
 		err  error
 	}{
-		{name: "at once", n: 4},
-		{name: "there is none for a while", errs: []error{syscall.ENOMEM, syscall.ENOMEM}, n: 4},
+		{name: "the first attempt succeeds", n: 4},
+		{name: "ENOMEM twice, then success", errs: []error{syscall.ENOMEM, syscall.ENOMEM}, n: 4},
 		{name: "the disk is full", errs: []error{syscall.ENOMEM, syscall.ENOSPC}, n: 1, err: syscall.ENOSPC},
 	} {
 		w := &failingWriter{errs: tt.errs}
