@@ -32,8 +32,8 @@ func TestAcceptRetriesTransientErrors(t *testing.T) {
 		want error
 	}{
 		{"none", nil, nil},
-		{"files, memory, a client that is gone", []error{syscall.ENFILE, syscall.EMFILE, syscall.ENOMEM, syscall.ECONNABORTED}, nil},
-		{"a socket that is none", []error{syscall.EMFILE, syscall.EBADF}, syscall.EBADF},
+		{"transient errors are retried", []error{syscall.ENFILE, syscall.EMFILE, syscall.ENOMEM, syscall.ECONNABORTED}, nil},
+		{"a bad file descriptor is not retried", []error{syscall.EMFILE, syscall.EBADF}, syscall.EBADF},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			conn, err := Accept(t.Context(), &flakyListener{errs: tt.errs})
