@@ -19,22 +19,22 @@ import (
 type goal struct {
 	description string
 	bench, unit string
-	bound       bound
+	bound       boundKind
 	limit       float64
 	hostUnit    string // unit of the benchmark's metric for the bare host, or ""
 }
 
 // A boundKind determines how a measured value is compared with a goal's limit.
-type bound int
+type boundKind int
 
 const (
-	atMost bound = iota
+	atMost boundKind = iota
 	atLeast
 	absAtMost // the limit applies to the absolute value
 )
 
 // benchResults holds metric values by benchmark and unit. If a benchmark ran more than once, its last run counts.
-type results map[string]map[string]float64
+type benchResults map[string]map[string]float64
 
 func main() {
 	got, err := parseResults(os.Stdin, os.Stdout)
@@ -48,18 +48,18 @@ func main() {
 }
 
 var (
-	procsSuffix = regexp.MustCompile(`-\d+$`)
-	ignoredLine = regexp.MustCompile(`^(PASS$|\?|ok .*no test files)`)
+	gomaxprocsSuffixPattern = regexp.MustCompile(`-\d+$`)
+	ignoredLinePattern      = regexp.MustCompile(`^(PASS$|\?|ok .*no test files)`)
 )
 
 // parseResults returns the metrics in the benchmark output. It copies in to out, except for "PASS" and the lines about
 // packages without tests.
-func parseResults(in io.Reader, out io.Writer) (results, error) {
-	got := results{}
+func parseResults(in io.Reader, out io.Writer) (benchResults, error) {
+	got := benchResults{}
 	sc := bufio.NewScanner(in)
 	for sc.Scan() {
 		line := sc.Text()
-		if ignoredLine.MatchString(line) {
+		if ignoredLinePattern.MatchString(line) {
 			continue
 		}
 		if _, err := fmt.Fprintln(out, line); err != nil {
@@ -69,7 +69,7 @@ func parseResults(in io.Reader, out io.Writer) (results, error) {
 		if len(f) < 4 || !strings.HasPrefix(f[0], "Benchmark") {
 			continue
 		}
-		name := procsSuffix.ReplaceAllString(strings.TrimPrefix(f[0], "Benchmark"), "")
+		name := gomaxprocsSuffixPattern.ReplaceAllString(strings.TrimPrefix(f[0], "Benchmark"), "")
 		metrics := map[string]float64{}
 		for i := 2; i+1 < len(f); i += 2 { // skip the name and the iteration count
 			if v, err := strconv.ParseFloat(f[i], 64); err == nil {
@@ -82,7 +82,7 @@ func parseResults(in io.Reader, out io.Writer) (results, error) {
 }
 
 // printTable prints a row for each goal whose metric was measured.
-func printTable(out io.Writer, goals []goal, got results) error {
+func printTable(out io.Writer, goals []goal, got benchResults) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	rows := 0
 	for _, g := range goals {

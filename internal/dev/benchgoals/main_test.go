@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestTableComparesGoalsWithMeasuredValues(t *testing.T) {
+func TestBenchmarkTableMarksEachGoalAsMetOrMissed(t *testing.T) {
 	in := `goos: linux
 BenchmarkSlow/a-1-2   	 5	 100 ns/op	 250.5 p99-µs	 1000 host-p99-µs
 BenchmarkFast         	 5	 100 ns/op	 -1.5 error-%	 -1.5 added-µs	 400000 frames/s
