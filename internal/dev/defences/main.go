@@ -20,9 +20,9 @@ import (
 )
 
 // A variant is a fault (a row of the table) or a store configuration (a column). override is its YAML fragment.
-type variant struct{ name, set string }
+type variant struct{ name, override string }
 
-var stores = []variant{
+var storeVariants = []variant{
 	{"none", "target.config={}"},
 	{"shedding", "target.config={drop_abandoned: true, max_queue_wait: 250ms}"},
 	{"step_down_after", "target.config={step_down_after: 1s}"},
@@ -31,7 +31,7 @@ var stores = []variant{
 	{"etcd", "target.kind=etcd"},
 }
 
-var faults = []variant{
+var faultVariants = []variant{
 	{"disk-10ms", "disk.delay: {on: leader, op: fsync, add: 10ms}"},
 	{"disk-500ms", "disk.delay: {on: leader, op: fsync, add: 500ms}"},
 	{"disk-hang", "disk.hang: {on: leader, op: fsync}"},
@@ -41,9 +41,9 @@ var faults = []variant{
 }
 
 const (
-	step           = 100 * time.Millisecond
-	recoverySteps  = 5  // number of consecutive time buckets over which the throughput must have recovered
-	reportFromStep = 20 // number of time buckets after the injection from which the throughput is reported
+	bucketWidth      = 100 * time.Millisecond
+	recoveryBuckets  = 5  // number of consecutive time buckets over which the throughput must have recovered
+	reportFromBucket = 20 // number of time buckets after the injection from which the throughput is reported
 )
 
 func main() {
@@ -54,8 +54,8 @@ func main() {
 	rows := flag.String("faults", "", "comma-separated `names` of the rows (default: all)")
 	columns := flag.String("stores", "", "comma-separated `names` of the columns (default: all)")
 	flag.Parse()
-	faults := choose(faults, *rows)
-	stores := choose(stores, *columns)
+	faults := selectVariants(faultVariants, *rows)
+	stores := selectVariants(storeVariants, *columns)
 
 	table := "| fault |"
 	failed := false
@@ -67,8 +67,8 @@ func main() {
 		table += "\n| " + f.name + " |"
 		for _, s := range stores {
 			dir := filepath.Join(*out, strings.TrimSuffix(f.name, "%")+"-"+s.name)
-			cell, err := measure(*binary, dir, s.set, "workload.load="+*load,
-				"timeline={warmup: 1s, baseline: 2s, faults: [{at: 0s, for: 4s, "+f.set+"}], recovery: 500ms}")
+			cell, err := measureCell(*binary, dir, s.override, "workload.load="+*load,
+				"timeline={warmup: 1s, baseline: 2s, faults: [{at: 0s, for: 4s, "+f.override+"}], recovery: 500ms}")
 			if err != nil {
 				log.Print(err)
 				cell = "failed"
@@ -86,7 +86,7 @@ func main() {
 }
 
 // selectVariants returns the variants with the given comma-separated names, or all if names is empty.
-func choose(all []variant, names string) (chosen []variant) {
+func selectVariants(all []variant, names string) (chosen []variant) {
 	if names == "" {
 		return all
 	}
@@ -102,9 +102,9 @@ func choose(all []variant, names string) (chosen []variant) {
 
 // measureCell runs brownout with the given overrides, and returns the text of one table cell. A run whose fault was not
 // verified has no metrics, and a violation is an error.
-func measure(binary, dir string, sets ...string) (string, error) {
+func measureCell(binary, dir string, overrides ...string) (string, error) {
 	cmd := exec.Command(binary, "run", "steady", "--no-stacks", "--out", dir)
-	for _, set := range sets {
+	for _, set := range overrides {
 		cmd.Args = append(cmd.Args, "--set", set)
 	}
 	output, failure := cmd.CombinedOutput()
@@ -118,20 +118,20 @@ func measure(binary, dir string, sets ...string) (string, error) {
 		return "", fmt.Errorf("%s: %s: %s", dir, r.Verdict, r.Why)
 	}
 	f := r.Faults[0]
-	completed := make([]float64, (f.End-f.Start)/int64(step))
+	completed := make([]float64, (f.End-f.Start)/int64(bucketWidth))
 	_, err = history.Scan(os.DirFS(dir), func(op *history.Op) {
-		if i := (op.Return - f.Start) / int64(step); op.Outcome == history.OK && op.Return >= f.Start &&
+		if i := (op.Return - f.Start) / int64(bucketWidth); op.Outcome == history.OK && op.Return >= f.Start &&
 			i < int64(len(completed)) {
 			completed[i]++
 		}
 	}, run.SpoolFile, run.HistoryFile)
 	baseline := r.Phases[slices.IndexFunc(r.Phases, func(p run.Phase) bool { return p.Name == "baseline" })]
-	return summarize(completed, baseline.Ops["all"].Rate*step.Seconds(), r.LeaderChanges), err
+	return formatCell(completed, baseline.Ops["all"].Rate*bucketWidth.Seconds(), r.LeaderChanges), err
 }
 
 // formatCell formats one cell of the table. completed holds the number of successful operations in each time bucket
 // during the fault, and baseline is that number for one bucket of the baseline.
-func summarize(completed []float64, baseline float64, leaderChanges int) string {
+func formatCell(completed []float64, baseline float64, leaderChanges int) string {
 	share := func(steps []float64) (sum float64) {
 		for _, n := range steps {
 			sum += n
@@ -139,13 +139,13 @@ func summarize(completed []float64, baseline float64, leaderChanges int) string 
 		return sum / float64(len(steps)) / baseline
 	}
 	recoveryTime := "never"
-	for i := 0; i+recoverySteps <= len(completed); i++ {
+	for i := 0; i+recoveryBuckets <= len(completed); i++ {
 		// The first time bucket must reach the threshold too, so that a burst of backlogged operations does not hide an
 		// outage before it.
-		if share(completed[i:i+1]) >= 0.9 && share(completed[i:i+recoverySteps]) >= 0.9 && share(completed[i:]) >= 0.8 {
-			recoveryTime = fmt.Sprintf("%.1f s", (time.Duration(i) * step).Seconds())
+		if share(completed[i:i+1]) >= 0.9 && share(completed[i:i+recoveryBuckets]) >= 0.9 && share(completed[i:]) >= 0.8 {
+			recoveryTime = fmt.Sprintf("%.1f s", (time.Duration(i) * bucketWidth).Seconds())
 			break
 		}
 	}
-	return fmt.Sprintf("%.0f %%, %s, %d", 100*share(completed[reportFromStep:]), recoveryTime, leaderChanges)
+	return fmt.Sprintf("%.0f %%, %s, %d", 100*share(completed[reportFromBucket:]), recoveryTime, leaderChanges)
 }
