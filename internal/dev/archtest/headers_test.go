@@ -29,7 +29,7 @@ func hasHiddenSideEffect(n *ast.IfStmt) bool {
 	return !tested || !errorVarName.MatchString(last)
 }
 
-func TestCheckSourceRejectsSideEffectsInIfHeaders(t *testing.T) {
+func TestLintRejectsSideEffectsInIfInitStatements(t *testing.T) {
 	for header, refused := range map[string]bool{
 		"n > 0":                    false,
 		"n := f(); n > 0":          false,

@@ -13,16 +13,16 @@ import (
 
 const module = "brownout"
 
-// judgingPackages are the packages that analyse a run. They read only the run's files.
-var judgingPackages = paths(`checker internal/analysis internal/campaign/compare internal/escape internal/history internal/plan
+// analysisPackages are the packages that analyse a run. They read only the run's files.
+var analysisPackages = splitPaths(`checker internal/analysis internal/campaign/compare internal/escape internal/history internal/plan
 	internal/quantity internal/report/export internal/report/html internal/report/otlp internal/report/plot
 	internal/report/serve internal/report/text internal/run internal/selector internal/stats internal/workload/catalog`)
 
 // enginePackages are the packages that execute a test plan on a running cluster.
-var enginePackages = paths("internal/observe internal/session internal/livecluster internal/testbed")
+var enginePackages = splitPaths("internal/observe internal/session internal/livecluster internal/testbed")
 
 // livePackages are the packages that need Linux and root.
-var livePackages = append(paths(`cluster faults kvserver scenarios internal/faultfs internal/sys internal/target
+var livePackages = append(splitPaths(`cluster faults kvserver scenarios internal/faultfs internal/sys internal/target
 	internal/telemetry internal/undo internal/wire internal/workload/tool`), enginePackages...)
 
 // An importRule forbids the packages in from to depend on the packages in to, directly or transitively. Each path
@@ -32,56 +32,56 @@ type importRule struct {
 	why      string
 }
 
-func paths(s string) []string { return strings.Fields(s) }
+func splitPaths(s string) []string { return strings.Fields(s) }
 
 var forbiddenImports = []importRule{
-	{judgingPackages, livePackages, "judging must work on a laptop, from a run's files alone"},
-	{judgingPackages, paths("golang.org/x/sys/unix"), "judging must work on any system"},
+	{analysisPackages, livePackages, "judging must work on a laptop, from a run's files alone"},
+	{analysisPackages, splitPaths("golang.org/x/sys/unix"), "judging must work on any system"},
 	{
-		paths("internal/analysis/diagnose internal/analysis/causes"), paths("internal/plan"),
+		splitPaths("internal/analysis/diagnose internal/analysis/causes"), splitPaths("internal/plan"),
 		"a diagnosis that can read the plan is no diagnosis",
 	},
-	{paths("internal/run internal/history internal/plan internal/stats internal/seed internal/escape"), paths("checker cluster faults internal scenarios"), "leaves that both halves share hold plain types and import nothing of ours"},
+	{splitPaths("internal/run internal/history internal/plan internal/stats internal/seed internal/escape"), splitPaths("checker cluster faults internal scenarios"), "leaves that both halves share hold plain types and import nothing of ours"},
 	{
-		paths("internal/selector"),
-		paths("internal/run internal/plan internal/analysis/judge internal/analysis/expect"),
+		splitPaths("internal/selector"),
+		splitPaths("internal/run internal/plan internal/analysis/judge internal/analysis/expect"),
 		"selectors are words that both halves read: what they mean in a run is decided elsewhere",
 	},
 	{
-		paths("checker"), paths("internal/run internal/plan internal/analysis/judge"),
+		splitPaths("checker"), splitPaths("internal/run internal/plan internal/analysis/judge"),
 		"the checker can be used without brownout: it needs histories only",
 	},
-	{paths("kvserver"), paths("checker cluster faults scenarios internal"), "the target must not know that it is being tested"},
-	{paths("internal/wire internal/faultfs"), paths("cluster faults scenarios"), "the engines must stay testable without a cluster"},
-	{paths("cluster"), paths("faults scenarios internal/target kvserver"), "a cluster knows nodes; what runs on them and what is done to them comes from outside"},
+	{splitPaths("kvserver"), splitPaths("checker cluster faults scenarios internal"), "the target must not know that it is being tested"},
+	{splitPaths("internal/wire internal/faultfs"), splitPaths("cluster faults scenarios"), "the engines must stay testable without a cluster"},
+	{splitPaths("cluster"), splitPaths("faults scenarios internal/target kvserver"), "a cluster knows nodes; what runs on them and what is done to them comes from outside"},
 	{
-		paths("faults"), paths("scenarios internal/analysis/judge internal/report/text checker"),
+		splitPaths("faults"), splitPaths("scenarios internal/analysis/judge internal/report/text checker"),
 		"a fault neither knows the scenario nor judges",
 	},
 	{
-		livePackages, paths("internal/analysis/judge internal/report/text"),
+		livePackages, splitPaths("internal/analysis/judge internal/report/text"),
 		"the live half records; internal/runner, which sits on both halves, has the record judged and reported",
 	},
 	{
-		paths("internal/report/tui"), paths("cluster faults scenarios charm.land/bubbletea"),
+		splitPaths("internal/report/tui"), splitPaths("cluster faults scenarios charm.land/bubbletea"),
 		"what people see of a run comes as events and samples, and is tested as text",
 	},
 	{
-		append(paths("internal/runner"), enginePackages...), paths("scenarios"),
+		append(splitPaths("internal/runner"), enginePackages...), splitPaths("scenarios"),
 		"a plan flows one way: scenarios, runner, session",
 	},
 	{
-		paths("internal/observe"), paths("cluster faults internal/target internal/plan"),
+		splitPaths("internal/observe"), splitPaths("cluster faults internal/target internal/plan"),
 		"observation works on any process",
 	},
 	{
-		paths("internal/report internal/analysis"), paths("internal/campaign"),
+		splitPaths("internal/report internal/analysis"), splitPaths("internal/campaign"),
 		"campaigns are made of runs, not the reverse",
 	},
-	{paths("internal/analysis checker"), paths("internal/workload"), "a history is judged without its generator"},
-	{paths("cmd/brownout"), paths("internal/dev"), "developer tools are in cmd/brownout-dev"},
-	{paths("internal/sys"), paths("cluster faults internal/run internal/wire internal/faultfs"), "kernel mechanisms know none of our nouns"},
-	{paths("internal checker cluster faults kvserver scenarios"), paths("cmd"), "commands sit on top"},
+	{splitPaths("internal/analysis checker"), splitPaths("internal/workload"), "a history is judged without its generator"},
+	{splitPaths("cmd/brownout"), splitPaths("internal/dev"), "developer tools are in cmd/brownout-dev"},
+	{splitPaths("internal/sys"), splitPaths("cluster faults internal/run internal/wire internal/faultfs"), "kernel mechanisms know none of our nouns"},
+	{splitPaths("internal checker cluster faults kvserver scenarios"), splitPaths("cmd"), "commands sit on top"},
 }
 
 // allowedImports lists the exceptions to forbiddenImports, each with its reason.
@@ -118,47 +118,47 @@ var dependencyOwners = []struct {
 	by         []string
 	why        string
 }{
-	{"github.com/anishathalye/porcupine", paths("checker"), "one engine among others, behind one file"},
-	{"github.com/vishvananda/netlink", paths("internal/sys"), "kernel mechanisms are in internal/sys"},
-	{"github.com/vishvananda/netns", paths("internal/sys"), "kernel mechanisms are in internal/sys"},
-	{"github.com/miekg/dns", paths("internal/sys/nameserver"), "one package speaks DNS"},
-	{"github.com/cilium/ebpf", paths("internal/sys"), "kernel mechanisms are in internal/sys"},
-	{"github.com/containerd/cgroups", paths("internal/sys"), "kernel mechanisms are in internal/sys"},
-	{"github.com/hanwen/go-fuse", paths("internal/faultfs"), "the slow disk is the only filesystem"},
-	{"github.com/rabbitmq/amqp091-go", paths("internal/target/amqp"), "one client speaks AMQP"},
-	{"github.com/spf13/cobra", paths("cmd"), "only commands parse flags"},
-	{"github.com/mattn/go-isatty", paths("cmd"), "only commands ask for a terminal"},
-	{"charm.land/bubbletea", paths("cmd"), "only commands have a terminal"},
-	{"charm.land/lipgloss", paths("internal/report/tui"), "the live view's text is made in one place"},
-	{"github.com/goccy/go-yaml", paths("scenarios"), "YAML is the scenario's form and nobody else's"},
-	{"github.com/hashicorp/raft", paths("kvserver"), "the target is the only one that knows Raft"},
-	{"github.com/hashicorp/raft-wal", paths("kvserver"), "the target is the only one that knows Raft"},
-	{"go.etcd.io/bbolt", paths("kvserver"), "the target's log store"},
-	{"github.com/hamba/avro/v2", paths("kvserver"), "one of the target's codecs"},
-	{"github.com/hashicorp/go-msgpack/v2", paths("kvserver"), "one of the target's codecs"},
-	{"google.golang.org/protobuf", paths("kvserver"), "one of the target's codecs"},
-	{"github.com/jackc/pgx", paths("internal/target/sqldb"), "the driver for PostgreSQL"},
-	{"github.com/go-sql-driver/mysql", paths("internal/target/sqldb"), "the driver for MySQL"},
-	{"google.golang.org/grpc", paths("internal/target/etcd"), "how etcd is spoken to"},
-	{"go.etcd.io/etcd", paths("internal/target/etcd"), "how etcd is spoken to"},
+	{"github.com/anishathalye/porcupine", splitPaths("checker"), "one engine among others, behind one file"},
+	{"github.com/vishvananda/netlink", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/vishvananda/netns", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/miekg/dns", splitPaths("internal/sys/nameserver"), "one package speaks DNS"},
+	{"github.com/cilium/ebpf", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/containerd/cgroups", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/hanwen/go-fuse", splitPaths("internal/faultfs"), "the slow disk is the only filesystem"},
+	{"github.com/rabbitmq/amqp091-go", splitPaths("internal/target/amqp"), "one client speaks AMQP"},
+	{"github.com/spf13/cobra", splitPaths("cmd"), "only commands parse flags"},
+	{"github.com/mattn/go-isatty", splitPaths("cmd"), "only commands ask for a terminal"},
+	{"charm.land/bubbletea", splitPaths("cmd"), "only commands have a terminal"},
+	{"charm.land/lipgloss", splitPaths("internal/report/tui"), "the live view's text is made in one place"},
+	{"github.com/goccy/go-yaml", splitPaths("scenarios"), "YAML is the scenario's form and nobody else's"},
+	{"github.com/hashicorp/raft", splitPaths("kvserver"), "the target is the only one that knows Raft"},
+	{"github.com/hashicorp/raft-wal", splitPaths("kvserver"), "the target is the only one that knows Raft"},
+	{"go.etcd.io/bbolt", splitPaths("kvserver"), "the target's log store"},
+	{"github.com/hamba/avro/v2", splitPaths("kvserver"), "one of the target's codecs"},
+	{"github.com/hashicorp/go-msgpack/v2", splitPaths("kvserver"), "one of the target's codecs"},
+	{"google.golang.org/protobuf", splitPaths("kvserver"), "one of the target's codecs"},
+	{"github.com/jackc/pgx", splitPaths("internal/target/sqldb"), "the driver for PostgreSQL"},
+	{"github.com/go-sql-driver/mysql", splitPaths("internal/target/sqldb"), "the driver for MySQL"},
+	{"google.golang.org/grpc", splitPaths("internal/target/etcd"), "how etcd is spoken to"},
+	{"go.etcd.io/etcd", splitPaths("internal/target/etcd"), "how etcd is spoken to"},
 	{"github.com/parquet-go/parquet-go", nil, "for tests only: it adds a sixth to the build time"},
-	{"github.com/klauspost/compress", paths("internal/report/export internal/target/compose"), "Parquet and images"},
-	{"github.com/compose-spec/compose-go", paths("internal/target/compose"), "compose files"},
-	{"github.com/google/go-containerregistry", paths("internal/target/compose"), "container images"},
-	{"github.com/HdrHistogram/hdrhistogram-go", paths("internal/stats internal/wire"), "distributions are in internal/stats; the wire keeps its own so that it stays one file's worth of process"},
+	{"github.com/klauspost/compress", splitPaths("internal/report/export internal/target/compose"), "Parquet and images"},
+	{"github.com/compose-spec/compose-go", splitPaths("internal/target/compose"), "compose files"},
+	{"github.com/google/go-containerregistry", splitPaths("internal/target/compose"), "container images"},
+	{"github.com/HdrHistogram/hdrhistogram-go", splitPaths("internal/stats internal/wire"), "distributions are in internal/stats; the wire keeps its own so that it stays one file's worth of process"},
 	{
-		"github.com/ianlancetaylor/demangle", paths("internal/sys/symbols"),
+		"github.com/ianlancetaylor/demangle", splitPaths("internal/sys/symbols"),
 		"functions get their names in internal/sys/symbols",
 	},
-	{"github.com/aclements/go-moremath", paths("internal/stats"), "distributions are in internal/stats"},
-	{"codeberg.org/go-pdf/fpdf", paths("internal/report/plot"), "charts are drawn in one place"},
-	{"github.com/prometheus", paths("internal/telemetry/scrape"), "Prometheus' text format is parsed in one place"},
+	{"github.com/aclements/go-moremath", splitPaths("internal/stats"), "distributions are in internal/stats"},
+	{"codeberg.org/go-pdf/fpdf", splitPaths("internal/report/plot"), "charts are drawn in one place"},
+	{"github.com/prometheus", splitPaths("internal/telemetry/scrape"), "Prometheus' text format is parsed in one place"},
 	{"github.com/google/go-cmp", nil, "for tests only"},
 	{"github.com/charmbracelet/x/ansi", nil, "for tests only"},
 	{"github.com/rogpeppe/go-internal", nil, "for tests only"},
 }
 
-type pkg struct {
+type listedPackage struct {
 	ImportPath string
 	Imports    []string
 	Deps       []string
@@ -166,7 +166,7 @@ type pkg struct {
 }
 
 // listPackages lists the module's packages as built for an operating system.
-func listPackages(t *testing.T, goos string) []pkg {
+func listPackages(t *testing.T, goos string) []listedPackage {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Imports,Deps,Error", module+"/...")
 	cmd.Env = append(os.Environ(), "GOOS="+goos, "CGO_ENABLED=0")
@@ -178,9 +178,9 @@ func listPackages(t *testing.T, goos string) []pkg {
 		}
 		t.Fatal(err)
 	}
-	var all []pkg
+	var all []listedPackage
 	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
-		var p pkg
+		var p listedPackage
 		if err := dec.Decode(&p); err == io.EOF {
 			return all
 		} else if err != nil {
@@ -210,7 +210,7 @@ func isAllowedImport(from, to string) bool {
 	return false
 }
 
-func TestImportRules(t *testing.T) {
+func TestNoPackageHasAForbiddenImport(t *testing.T) {
 	if testing.Short() {
 		t.Skip("asks the go command")
 	}
@@ -253,18 +253,18 @@ func TestDependenciesAreImportedOnlyByTheirOwners(t *testing.T) {
 	}
 }
 
-func TestImportPathMatching(t *testing.T) {
+func TestImportRuleMatchesPackageAndItsSubpackages(t *testing.T) {
 	for _, tt := range []struct {
 		path  string
 		names []string
 		want  bool
 	}{
-		{"brownout/internal/wire", paths("internal/wire"), true},
-		{"brownout/internal/wire/bpf", paths("internal/wire"), true},
-		{"brownout/internal/wireless", paths("internal/wire"), false},
-		{"brownout/cluster", paths("internal cluster"), true},
-		{"internal/abi", paths("internal"), false},
-		{"golang.org/x/sys/unix", paths("golang.org/x/sys/unix"), true},
+		{"brownout/internal/wire", splitPaths("internal/wire"), true},
+		{"brownout/internal/wire/bpf", splitPaths("internal/wire"), true},
+		{"brownout/internal/wireless", splitPaths("internal/wire"), false},
+		{"brownout/cluster", splitPaths("internal cluster"), true},
+		{"internal/abi", splitPaths("internal"), false},
+		{"golang.org/x/sys/unix", splitPaths("golang.org/x/sys/unix"), true},
 	} {
 		if got := matchesAny(tt.path, tt.names); got != tt.want {
 			t.Errorf("within(%q, %v) = %v, want %v", tt.path, tt.names, got, tt.want)

@@ -23,7 +23,7 @@ func TestCodeForStoredRunsDoesNotFollowSymlinks(t *testing.T) {
 		}
 		return err
 	}
-	dirs := paths("cmd/brownout internal/analysis internal/campaign internal/report internal/run internal/runner")
+	dirs := splitPaths("cmd/brownout internal/analysis internal/campaign internal/report internal/run internal/runner")
 	for _, dir := range dirs {
 		if err := fs.WalkDir(tree, dir, visit); err != nil {
 			t.Fatal(err)

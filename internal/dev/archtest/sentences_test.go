@@ -13,9 +13,9 @@ import (
 	"testing"
 )
 
-// foreignMessageReaders lists the code that may search the text of a message, because the message comes from another
+// allowedMessageParsers lists the code that may search the text of a message, because the message comes from another
 // program or an older brownout. An entry is a path prefix, or FILE:FUNCTION.
-var foreignMessageReaders = []string{
+var allowedMessageParsers = []string{
 	"internal/run/upgrade.go", // messages in stored runs
 	"internal/target/",        // errors of the stores under test
 	"internal/run/nodelog/",   // logs of the stores under test
@@ -52,7 +52,7 @@ func isMessage(e ast.Expr, hasEvents bool) bool {
 
 // dependsOnWording reports whether a search pattern depends on how a message is worded. That is not the case for a line
 // break, or for a pattern built from another field, even with punctuation around it.
-func isWording(pattern ast.Expr) bool {
+func dependsOnWording(pattern ast.Expr) bool {
 	hasWords := containsNode(pattern, func(n ast.Node) bool {
 		literal, ok := n.(*ast.BasicLit)
 		if !ok || literal.Kind != token.STRING {
@@ -72,7 +72,7 @@ func parsesMessage(call *ast.CallExpr, hasEvents bool) bool {
 		return false
 	}
 	if pkg, ok := fun.X.(*ast.Ident); ok && pkg.Name == "strings" {
-		return slices.Contains(searchFunctions, fun.Sel.Name) && isWording(call.Args[1])
+		return slices.Contains(searchFunctions, fun.Sel.Name) && dependsOnWording(call.Args[1])
 	}
 	name := fun.Sel.Name // otherwise, look for the methods of regexp.Regexp
 	return name == "MatchString" || strings.HasPrefix(name, "FindString") || strings.HasPrefix(name, "FindAllString") ||
@@ -125,13 +125,13 @@ func TestNoCodeParsesBrownoutsOwnMessages(t *testing.T) {
 	}
 	for _, site := range found {
 		covers := func(prefix string) bool { return strings.HasPrefix(site, prefix) }
-		if !slices.ContainsFunc(foreignMessageReaders, covers) {
+		if !slices.ContainsFunc(allowedMessageParsers, covers) {
 			t.Errorf("%s searches a message for its wording: add a field or a code, and read that", site)
 		}
 	}
 }
 
-func TestFindMessageParsers(t *testing.T) {
+func TestLintDetectsCodeThatSearchesMessageText(t *testing.T) {
 	for call, refused := range map[string]bool{
 		`strings.Contains(r.Why, "more clients")`:             true,
 		`strings.Contains(strings.ToLower(r.Why), "clients")`: true,

@@ -11,7 +11,7 @@ import (
 
 // findSkipsOnAnyError returns the places in a test file that skip because some error is not nil, or that pass an error
 // to Skip. Both make a bug look like a missing capability of the host.
-func skipsOnAnyError(name string, src []byte) (places []string) {
+func findSkipsOnAnyError(name string, src []byte) (places []string) {
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, name, src, parser.SkipObjectResolution)
 	if err != nil {
@@ -21,12 +21,12 @@ func skipsOnAnyError(name string, src []byte) (places []string) {
 		places = append(places, fmt.Sprintf("%s: skips on any error: use needs.Supported", fset.Position(n.Pos())))
 	}
 	ast.Inspect(f, func(n ast.Node) bool {
-		if call, ok := n.(*ast.CallExpr); ok && isSkip(call) && containsNode(call, isErr) {
+		if call, ok := n.(*ast.CallExpr); ok && isSkip(call) && containsNode(call, isErrorVariable) {
 			report(n)
 		}
 		if branch, ok := n.(*ast.IfStmt); ok && containsNode(branch.Cond, isErrNotNil) {
 			for _, stmt := range branch.Body.List {
-				if e, ok := stmt.(*ast.ExprStmt); ok && isSkip(e.X) && !containsNode(e, isErr) {
+				if e, ok := stmt.(*ast.ExprStmt); ok && isSkip(e.X) && !containsNode(e, isErrorVariable) {
 					report(e)
 				}
 			}
@@ -45,14 +45,14 @@ func isSkip(n ast.Node) bool {
 	return ok && (method.Sel.Name == "Skip" || method.Sel.Name == "Skipf" || method.Sel.Name == "SkipNow")
 }
 
-func isErr(n ast.Node) bool {
+func isErrorVariable(n ast.Node) bool {
 	id, ok := n.(*ast.Ident)
 	return ok && (id.Name == "err" || strings.HasSuffix(id.Name, "Err"))
 }
 
 func isErrNotNil(n ast.Node) bool {
 	b, ok := n.(*ast.BinaryExpr)
-	return ok && b.Op == token.NEQ && isErr(b.X)
+	return ok && b.Op == token.NEQ && isErrorVariable(b.X)
 }
 
 // containsNode reports whether match returns true for any node in the tree under root.
@@ -65,7 +65,7 @@ func containsNode(root ast.Node, match func(ast.Node) bool) bool {
 	return false
 }
 
-func TestSkipsOnAnyError(t *testing.T) {
+func TestLintDetectsTestsThatSkipOnAnyError(t *testing.T) {
 	for _, tt := range []struct {
 		body string
 		want int
@@ -78,7 +78,7 @@ func TestSkipsOnAnyError(t *testing.T) {
 		{`needs.Supported(t, err)`, 0},
 		{`if testing.Short() { t.Skip("takes seconds") }`, 0},
 	} {
-		if got := skipsOnAnyError("a_test.go", []byte("package a\nfunc f() {"+tt.body+"}")); len(got) != tt.want {
+		if got := findSkipsOnAnyError("a_test.go", []byte("package a\nfunc f() {"+tt.body+"}")); len(got) != tt.want {
 			t.Errorf("%s: reported %q, want %d places", tt.body, got, tt.want)
 		}
 	}

@@ -64,7 +64,7 @@ func checkSource(name string, src []byte) []string {
 	// importsRun is false in package run itself, which may therefore treat an event's data as a map.
 	importsRun := slices.Contains(slices.Collect(maps.Values(imports)), module+"/internal/run")
 	ast.Inspect(f, func(n ast.Node) bool {
-		if node := untypedEventData(n); node != nil && importsRun {
+		if node := findUntypedEventData(n); node != nil && importsRun {
 			report(node.Pos(), "data of an event by the names of their fields: a renamed one would be 0; use the struct, run.Pack and run.Unpack")
 		}
 		switch n := n.(type) {
@@ -108,7 +108,7 @@ var nonEventVars = []string{"op", "req", "rep", "row", "frame"}
 
 // findUntypedEventData returns the part of n that treats an event's data as a map: e.Data["x"], e.Data passed to a
 // function, or Data: map[string]any{}. It returns nil if there is none.
-func untypedEventData(n ast.Node) ast.Node {
+func findUntypedEventData(n ast.Node) ast.Node {
 	data := func(x ast.Expr) bool {
 		s, ok := x.(*ast.SelectorExpr)
 		if !ok || s.Sel.Name != "Data" {
@@ -144,7 +144,7 @@ func untypedEventData(n ast.Node) ast.Node {
 	return nil
 }
 
-func TestRepositoryFollowsSourceRules(t *testing.T) {
+func TestAllGoFilesPassTheLintRules(t *testing.T) {
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
@@ -171,7 +171,7 @@ func TestRepositoryFollowsSourceRules(t *testing.T) {
 		rel, _ := filepath.Rel(root, path)
 		rules := checkSource
 		if strings.HasSuffix(path, "_test.go") {
-			rules = skipsOnAnyError
+			rules = findSkipsOnAnyError
 		}
 		for _, w := range rules(rel, src) {
 			t.Error(w)
@@ -183,7 +183,7 @@ func TestRepositoryFollowsSourceRules(t *testing.T) {
 	}
 }
 
-func TestCheckSourceDetectsEachViolation(t *testing.T) {
+func TestLintDetectsEachForbiddenConstruct(t *testing.T) {
 	for _, tt := range []struct{ name, file, src, want string }{
 		{"a global draw", "a.go", "package a\nimport \"math/rand/v2\"\nvar x = rand.IntN(3)", "draws from a global source"},
 		{"a global draw under another name", "a.go", "package a\nimport r \"math/rand\"\nvar x = r.Float64()", "draws from a global source"},
