@@ -16,54 +16,54 @@ import (
 )
 
 // A fakeJob simulates a job on a GitHub Actions runner, which runs as an ordinary user.
-type job struct {
-	*host
-	action  string            // directory that holds the GitHub action's files
-	context map[string]string // values of the ${{ }} expressions, such as runner.arch
+type fakeJob struct {
+	*fakeHost
+	actionDir        string            // directory that holds the GitHub action's files
+	expressionValues map[string]string // values of the ${{ }} expressions, such as runner.arch
 
-	uploaded  []string // names of the workflow run's artifacts
-	cacheKeys []string // keys that the action saved
+	uploadedArtifacts []string // names of the workflow run's artifacts
+	cacheKeys         []string // keys that the action saved
 }
 
 // newFakeJob prepares a job that uses the action owner/brownout@ref. A local HTTP server takes the place of GitHub, and
 // serves the files in serverDir.
-func newJob(t *testing.T, ref, server string) *job {
-	j := &job{host: newHost(t), action: "_actions/owner/brownout/" + ref}
-	j.context = map[string]string{"runner.arch": "X64", "strategy.job-index": "0", "strategy.job-total": "1"}
-	j.clone(j.action)
+func newFakeJob(t *testing.T, ref, serverDir string) *fakeJob {
+	j := &fakeJob{fakeHost: newFakeHost(t), actionDir: "_actions/owner/brownout/" + ref}
+	j.expressionValues = map[string]string{"runner.arch": "X64", "strategy.job-index": "0", "strategy.job-total": "1"}
+	j.copyBuildFiles(j.actionDir)
 	j.write("workspace/scenario.yaml", "")
-	github := httptest.NewServer(http.FileServer(http.Dir(server)))
+	github := httptest.NewServer(http.FileServer(http.Dir(serverDir)))
 	t.Cleanup(github.Close)
 	j.env = append(j.env,
 		"GITHUB_SERVER_URL="+github.URL, "BROWNOUT_GO_MIRROR="+github.URL, "GITHUB_JOB=chaos",
-		"GITHUB_ACTION_PATH="+j.path(j.action), "GITHUB_WORKSPACE="+j.path("workspace"), "RUNNER_TEMP="+j.path("temp"),
+		"GITHUB_ACTION_PATH="+j.path(j.actionDir), "GITHUB_WORKSPACE="+j.path("workspace"), "RUNNER_TEMP="+j.path("temp"),
 		"GITHUB_OUTPUT="+j.path("outputs"), "GITHUB_ENV="+j.path("job-env"), "GITHUB_PATH="+j.path("job-env"))
 	return j
 }
 
 var (
-	expression = regexp.MustCompile(`\$\{\{ (\S+) }}`)
-	comparison = regexp.MustCompile(`^(\S+) ([!=])= '(.*)'$`)
+	expressionPattern = regexp.MustCompile(`\$\{\{ (\S+) }}`)
+	comparisonPattern = regexp.MustCompile(`^(\S+) ([!=])= '(.*)'$`)
 )
 
-func (j *job) expand(text string) string {
-	return expression.ReplaceAllStringFunc(text, func(e string) string {
-		return j.context[expression.FindStringSubmatch(e)[1]]
+func (j *fakeJob) expandExpressions(text string) string {
+	return expressionPattern.ReplaceAllStringFunc(text, func(e string) string {
+		return j.expressionValues[expressionPattern.FindStringSubmatch(e)[1]]
 	})
 }
 
 // conditionHolds evaluates a step's "if" condition. failed is true if an earlier step has failed.
-func (j *job) conditionHolds(condition string, failed bool) bool {
+func (j *fakeJob) conditionHolds(condition string, failed bool) bool {
 	condition, always := strings.CutPrefix(condition, "always() && ")
 	if condition == "" || (failed && !always) {
 		return !failed
 	}
 	for term := range strings.SplitSeq(condition, " && ") {
-		m := comparison.FindStringSubmatch(term)
+		m := comparisonPattern.FindStringSubmatch(term)
 		if m == nil {
 			j.t.Fatalf("this test cannot evaluate %q", term)
 		}
-		if (j.context[m[1]] == m[3]) != (m[2] == "=") {
+		if (j.expressionValues[m[1]] == m[3]) != (m[2] == "=") {
 			return false
 		}
 	}
@@ -71,27 +71,27 @@ func (j *job) conditionHolds(condition string, failed bool) bool {
 }
 
 // An actionStep is one step of action.yml.
-type step struct {
+type actionStep struct {
 	ID, If, Run, Uses string
 	Env, With         map[string]string
 	MayFail           bool `yaml:"continue-on-error"`
 }
 
 // runAction runs the steps of action.yml with the given inputs.
-func (j *job) runAction(inputs map[string]string) (log string, ok bool) {
+func (j *fakeJob) runAction(inputs map[string]string) (log string, ok bool) {
 	var action struct {
 		Inputs map[string]struct{ Default string }
-		Runs   struct{ Steps []step }
+		Runs   struct{ Steps []actionStep }
 	}
-	j.must(yaml.Unmarshal([]byte(repoFile(j.t, "action.yml")), &action))
-	maps.DeleteFunc(j.context, func(name, _ string) bool { return strings.HasPrefix(name, "steps.") })
+	j.must(yaml.Unmarshal([]byte(readRepoFile(j.t, "action.yml")), &action))
+	maps.DeleteFunc(j.expressionValues, func(name, _ string) bool { return strings.HasPrefix(name, "steps.") })
 	for name, input := range action.Inputs {
-		j.context["inputs."+name] = input.Default
+		j.expressionValues["inputs."+name] = input.Default
 	}
 	for name, value := range inputs {
-		j.context["inputs."+name] = value
+		j.expressionValues["inputs."+name] = value
 	}
-	j.giveToUser()
+	j.chownToUser()
 	failed := false
 	for _, s := range action.Runs.Steps {
 		if !j.conditionHolds(s.If, failed) {
@@ -100,49 +100,49 @@ func (j *job) runAction(inputs map[string]string) (log string, ok bool) {
 		output, ok := j.runStep(s)
 		log += output
 		if !ok {
-			j.context["steps."+s.ID+".outcome"] = "failure"
+			j.expressionValues["steps."+s.ID+".outcome"] = "failure"
 			failed = failed || !s.MayFail
 		}
 	}
 	return log, !failed
 }
 
-func (j *job) runStep(s step) (output string, ok bool) {
+func (j *fakeJob) runStep(s actionStep) (output string, ok bool) {
 	switch name, _, _ := strings.Cut(s.Uses, "@"); name {
 	case "":
 		return j.runScript(s)
 	case "actions/cache/restore":
-		if slices.Contains(j.cacheKeys, j.expand(s.With["key"])) {
-			j.context["steps."+s.ID+".outputs.cache-hit"] = "true"
+		if slices.Contains(j.cacheKeys, j.expandExpressions(s.With["key"])) {
+			j.expressionValues["steps."+s.ID+".outputs.cache-hit"] = "true"
 		}
 	case "actions/cache/save":
-		j.cacheKeys = append(j.cacheKeys, j.expand(s.With["key"]))
+		j.cacheKeys = append(j.cacheKeys, j.expandExpressions(s.With["key"]))
 	case "actions/upload-artifact":
-		artifact := j.expand(s.With["name"])
-		if slices.Contains(j.uploaded, artifact) {
+		artifact := j.expandExpressions(s.With["name"])
+		if slices.Contains(j.uploadedArtifacts, artifact) {
 			return "an artifact named " + artifact + " exists\n", false
 		}
-		j.uploaded = append(j.uploaded, artifact)
+		j.uploadedArtifacts = append(j.uploadedArtifacts, artifact)
 	default:
 		j.t.Fatalf("this test does not know what %s does to the job", s.Uses)
 	}
 	return "", true
 }
 
-func (j *job) runScript(s step) (output string, ok bool) {
-	env := []string{"RUNNER_ARCH=" + j.context["runner.arch"]}
+func (j *fakeJob) runScript(s actionStep) (output string, ok bool) {
+	env := []string{"RUNNER_ARCH=" + j.expressionValues["runner.arch"]}
 	for name, value := range s.Env {
-		env = append(env, name+"="+j.expand(value))
+		env = append(env, name+"="+j.expandExpressions(value))
 	}
 	output, ok = j.runAsUser(": >outputs; cd workspace; "+s.Run, env...)
 	for line := range strings.Lines(j.read("outputs")) {
 		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
-		j.context["steps."+s.ID+".outputs."+name] = value
+		j.expressionValues["steps."+s.ID+".outputs."+name] = value
 	}
 	return output, ok
 }
 
-func (j *job) mustRunAction(inputs map[string]string) {
+func (j *fakeJob) mustRunAction(inputs map[string]string) {
 	j.t.Helper()
 	if log, ok := j.runAction(inputs); !ok {
 		j.t.Fatalf("the action failed:\n%s", log)
@@ -152,11 +152,11 @@ func (j *job) mustRunAction(inputs map[string]string) {
 // publishReleases returns a directory with the releases that `make package` builds, and with a download of Go.
 // Release v1.0.1 has a corrupt archive, and v1.0.2 has only checksums.
 func publishReleases(t *testing.T) string {
-	h := newHost(t)
-	h.clone("clone")
-	h.installGo("usr/local/bin", "2.0.0")
-	h.installGo("go/bin", neededGo)
-	h.giveToUser()
+	h := newFakeHost(t)
+	h.copyBuildFiles("clone")
+	h.installFakeGo("usr/local/bin", "2.0.0")
+	h.installFakeGo("go/bin", requiredGoVersion)
+	h.chownToUser()
 	const script = `make -C clone package ARCHES="amd64 arm64" VERSION=v1.0.0
 		mkdir -p www/owner/brownout/releases/download/v1.0.2
 		tar -czf www/$GO_ARCHIVE go
@@ -166,13 +166,13 @@ func publishReleases(t *testing.T) string {
 		cp v1.0.0/SHA256SUMS v1.0.2
 		cp -r v1.0.0 v1.0.1
 		cp v1.0.1/*-arm64.tar.gz v1.0.1/*-amd64.tar.gz`
-	if output, ok := h.runAsUser(script, "GO_ARCHIVE=go"+neededGo+".linux-amd64.tar.gz"); !ok {
+	if output, ok := h.runAsUser(script, "GO_ARCHIVE=go"+requiredGoVersion+".linux-amd64.tar.gz"); !ok {
 		t.Fatal(output)
 	}
 	return h.path("www")
 }
 
-func TestExternalActionDownloadsOrBuilds(t *testing.T) {
+func TestExternalGitHubActionDownloadsAReleaseOrBuildsFromSource(t *testing.T) {
 	needs.Host(t, needs.Program("curl"), needs.Program("tar"), needs.Program("gzip"))
 	t.Parallel()
 	server := publishReleases(t)
@@ -190,16 +190,16 @@ func TestExternalActionDownloadsOrBuilds(t *testing.T) {
 		{"wrong checksum", "v1.0.1", "X64", "3.0.0", "has the SHA-256 checksum", ""},
 		{"branch", "fix/disk", "X64", "3.0.0", "", "fix/disk amd64 go3.0.0"},
 		{"commit", commit, "X64", "3.0.0", "", commit + " amd64 go3.0.0"},
-		{"no usable Go", "main", "X64", "1.19.8", "Downloading", "main amd64 go" + neededGo},
-		{"no usable Go and no download", "main", "ARM64", "1.19.8", "Install Go " + neededGo, ""},
+		{"no usable Go", "main", "X64", "1.19.8", "Downloading", "main amd64 go" + requiredGoVersion},
+		{"no usable Go and no download", "main", "ARM64", "1.19.8", "Install Go " + requiredGoVersion, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			j := newJob(t, tt.ref, server)
-			j.context["runner.arch"] = tt.arch
-			j.installGo("usr/local/bin", tt.jobsGo)
+			j := newFakeJob(t, tt.ref, server)
+			j.expressionValues["runner.arch"] = tt.arch
+			j.installFakeGo("usr/local/bin", tt.jobsGo)
 			log, ok := j.runAction(nil)
-			wantOutput(t, log, tt.wantLog)
+			checkOutputContains(t, log, tt.wantLog)
 			version, _ := j.runAsUser("[ ! -e usr/local/bin/brownout ] || usr/local/bin/brownout version")
 			if ok != (tt.wantVersion != "") || strings.TrimSpace(version) != tt.wantVersion {
 				t.Errorf("success %v, installed %q, want %q:\n%s", ok, version, tt.wantVersion, log)
@@ -208,14 +208,14 @@ func TestExternalActionDownloadsOrBuilds(t *testing.T) {
 	}
 }
 
-func TestActionDoesNotModifyTheJobEnvironment(t *testing.T) {
+func TestGitHubActionDoesNotModifyTheJobEnvironment(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, "main", t.TempDir())
-	j.installGo("usr/local/bin", "1.22.0")
-	j.env = append(j.env, "SWITCHES_TO="+neededGo, "GOARCH=wasm", "GOMODCACHE="+j.path("home/modules"))
-	j.giveToUser()
+	j := newFakeJob(t, "main", t.TempDir())
+	j.installFakeGo("usr/local/bin", "1.22.0")
+	j.env = append(j.env, "SWITCHES_TO="+requiredGoVersion, "GOARCH=wasm", "GOMODCACHE="+j.path("home/modules"))
+	j.chownToUser()
 	before := map[string]map[string]uint32{}
-	for _, dir := range []string{"home", "workspace", j.action} {
+	for _, dir := range []string{"home", "workspace", j.actionDir} {
 		before[dir] = j.fileOwners(dir)
 	}
 	j.mustRunAction(map[string]string{"stores": "etcd@3.6\nnats"})
@@ -227,16 +227,16 @@ func TestActionDoesNotModifyTheJobEnvironment(t *testing.T) {
 	if env := j.read("job-env"); env != "" {
 		t.Errorf("later steps get %q", env)
 	}
-	const how = " root=no modules=/temp/brownout/gopath/pkg/mod go version go" + neededGo
-	wantOutput(t, j.read("stores"), "etcd@3.6"+how, "nats"+how)
+	const how = " root=no modules=/temp/brownout/gopath/pkg/mod go version go" + requiredGoVersion
+	checkOutputContains(t, j.read("stores"), "etcd@3.6"+how, "nats"+how)
 	output, ok := j.runAsUser("brownout version; rm -r temp")
-	wantOutput(t, output, "main amd64")
+	checkOutputContains(t, output, "main amd64")
 	if !ok {
 		t.Errorf("the runner cannot clean up:\n%s", output)
 	}
 }
 
-func TestActionNamesArtifactsUniquely(t *testing.T) {
+func TestGitHubActionGivesArtifactsUniqueNames(t *testing.T) {
 	for _, tt := range []struct {
 		name, artifact, jobs string
 		uses                 int
@@ -251,14 +251,14 @@ func TestActionNamesArtifactsUniquely(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			j := newJob(t, "main", t.TempDir())
-			j.installGo("usr/local/bin", neededGo)
-			j.context["strategy.job-total"] = tt.jobs
-			j.uploaded = tt.taken
+			j := newFakeJob(t, "main", t.TempDir())
+			j.installFakeGo("usr/local/bin", requiredGoVersion)
+			j.expressionValues["strategy.job-total"] = tt.jobs
+			j.uploadedArtifacts = tt.taken
 			for range tt.uses {
 				j.mustRunAction(map[string]string{"scenarios": "quickstart", "artifact": tt.artifact})
 			}
-			if got := strings.Join(j.uploaded, " "); !regexp.MustCompile("^" + tt.want + "$").MatchString(got) {
+			if got := strings.Join(j.uploadedArtifacts, " "); !regexp.MustCompile("^" + tt.want + "$").MatchString(got) {
 				t.Errorf("artifacts %q, want %q", got, tt.want)
 			}
 			if len(j.cacheKeys) != 1 {

@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	repo   = "../../../"
-	nobody = 65534
+	repoRoot  = "../../../"
+	nobodyUID = 65534
 
 	// The copies of the repository require a Go version that does not exist, so that no script picks a Go installed on
 	// this host.
-	neededGo = "1.999.1"
+	requiredGoVersion = "1.999.1"
 )
 
 // fakeGo is the body of a shell script that replaces the go command. A preceding line must set $version. The script
@@ -59,14 +59,14 @@ AS_ROOT=yes exec "$@"
 `
 
 // A fakeHost simulates a machine in a directory, with an ordinary user's home and with fake programs in usr/local/bin.
-type host struct {
+type fakeHost struct {
 	t   *testing.T
 	dir string
 	env []string
 }
 
-func newHost(t *testing.T) *host {
-	h := &host{t: t, dir: t.TempDir()}
+func newFakeHost(t *testing.T) *fakeHost {
+	h := &fakeHost{t: t, dir: t.TempDir()}
 	h.must(os.Chmod(filepath.Dir(h.dir), 0o755))
 	h.env = []string{
 		"HOST=" + h.dir, "HOME=" + h.path("home"), "GOTOOLCHAIN=local", "GOPROXY=off",
@@ -78,18 +78,18 @@ func newHost(t *testing.T) *host {
 	return h
 }
 
-func (h *host) must(err error) {
+func (h *fakeHost) must(err error) {
 	h.t.Helper()
 	if err != nil {
 		h.t.Fatal(err)
 	}
 }
 
-func (h *host) path(name string) string { return filepath.Join(h.dir, name) }
+func (h *fakeHost) path(name string) string { return filepath.Join(h.dir, name) }
 
 // write creates an executable file. The lock keeps a parallel test's child process from inheriting the open file, which
 // would make executing the file fail with ETXTBSY.
-func (h *host) write(name, content string) {
+func (h *fakeHost) write(name, content string) {
 	h.t.Helper()
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -98,7 +98,7 @@ func (h *host) write(name, content string) {
 }
 
 // read returns a file's content, or "" if the file does not exist.
-func (h *host) read(name string) string {
+func (h *fakeHost) read(name string) string {
 	h.t.Helper()
 	content, err := os.ReadFile(h.path(name))
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -107,27 +107,27 @@ func (h *host) read(name string) string {
 	return string(content)
 }
 
-func (h *host) installGo(dir, version string) {
+func (h *fakeHost) installFakeGo(dir, version string) {
 	h.write(dir+"/go", "#!/bin/sh\nversion="+version+fakeGo)
 }
 
 // copyBuildFiles copies the repository's Makefile, CI scripts and other build files to dir.
-func (h *host) clone(dir string) {
-	h.must(fs.WalkDir(os.DirFS(repo), ".ci", func(name string, entry fs.DirEntry, err error) error {
+func (h *fakeHost) copyBuildFiles(dir string) {
+	h.must(fs.WalkDir(os.DirFS(repoRoot), ".ci", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
-			h.write(dir+"/"+name, repoFile(h.t, name))
+			h.write(dir+"/"+name, readRepoFile(h.t, name))
 		}
 		return err
 	}))
 	for _, name := range []string{"Makefile", "LICENSE", "NOTICE", "README.md"} {
-		h.write(dir+"/"+name, repoFile(h.t, name))
+		h.write(dir+"/"+name, readRepoFile(h.t, name))
 	}
-	h.write(dir+"/go.mod", "module brownout\n\ngo "+neededGo+"\n")
+	h.write(dir+"/go.mod", "module brownout\n\ngo "+requiredGoVersion+"\n")
 }
 
-func repoFile(t *testing.T, name string) string {
+func readRepoFile(t *testing.T, name string) string {
 	t.Helper()
-	content, err := os.ReadFile(repo + name)
+	content, err := os.ReadFile(repoRoot + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func repoFile(t *testing.T, name string) string {
 }
 
 // fileOwners returns the owner's user ID for each path below dir.
-func (h *host) fileOwners(dir string) map[string]uint32 {
+func (h *fakeHost) fileOwners(dir string) map[string]uint32 {
 	owners := map[string]uint32{}
 	h.must(filepath.Walk(h.path(dir), func(path string, info fs.FileInfo, err error) error {
 		if err == nil {
@@ -147,29 +147,29 @@ func (h *host) fileOwners(dir string) map[string]uint32 {
 }
 
 // chownToUser makes the ordinary user the owner of all files. It does nothing unless the test runs as root.
-func (h *host) giveToUser() {
+func (h *fakeHost) chownToUser() {
 	if os.Geteuid() != 0 {
 		return
 	}
 	for path := range h.fileOwners(".") {
-		h.must(os.Lchown(path, nobody, nobody))
+		h.must(os.Lchown(path, nobodyUID, nobodyUID))
 	}
 }
 
 // run runs a script in the host's directory, as the test's own user.
-func (h *host) run(script string, env ...string) (output string, ok bool) {
+func (h *fakeHost) run(script string, env ...string) (output string, ok bool) {
 	return h.runAs(nil, script, env)
 }
 
 // runAsUser is like run, but never as root.
-func (h *host) runAsUser(script string, env ...string) (output string, ok bool) {
+func (h *fakeHost) runAsUser(script string, env ...string) (output string, ok bool) {
 	if os.Geteuid() != 0 {
 		return h.runAs(nil, script, env)
 	}
-	return h.runAs(&syscall.Credential{Uid: nobody, Gid: nobody}, script, env)
+	return h.runAs(&syscall.Credential{Uid: nobodyUID, Gid: nobodyUID}, script, env)
 }
 
-func (h *host) runAs(user *syscall.Credential, script string, env []string) (output string, ok bool) {
+func (h *fakeHost) runAs(user *syscall.Credential, script string, env []string) (output string, ok bool) {
 	cmd := exec.CommandContext(h.t.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
 	cmd.Dir = h.dir
 	cmd.Env = append(append(cmd.Env, h.env...), env...)
@@ -181,7 +181,7 @@ func (h *host) runAs(user *syscall.Credential, script string, env []string) (out
 	return strings.ReplaceAll(string(out), h.dir, ""), err == nil
 }
 
-func wantOutput(t *testing.T, output string, parts ...string) {
+func checkOutputContains(t *testing.T, output string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
 		if !strings.Contains(output, part) {

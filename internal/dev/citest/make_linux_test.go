@@ -7,7 +7,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestMakeChoosesGo(t *testing.T) {
+func TestMakeSelectsAGoToolchainThatIsNewEnough(t *testing.T) {
 	const (
 		onPath = "usr/local/bin"
 		inHome = "home/sdk/go1/bin"
@@ -20,17 +20,17 @@ func TestMakeChoosesGo(t *testing.T) {
 		fails     bool
 		want      string
 	}{
-		{"the PATH comes first", map[string]string{onPath: neededGo, inHome: "2.0.0"}, build, false, "go" + neededGo},
+		{"the PATH comes first", map[string]string{onPath: requiredGoVersion, inHome: "2.0.0"}, build, false, "go" + requiredGoVersion},
 		{"an old one on the PATH", map[string]string{onPath: "1.19.8", inHome: "1.1000"}, build, false, "go1.1000"},
 		{
 			"tools see the chosen one",
-			map[string]string{onPath: "1.19.8", inHome: neededGo},
-			`make -C clone --eval 'which: ; @go version' which`, false, "go" + neededGo,
+			map[string]string{onPath: "1.19.8", inHome: requiredGoVersion},
+			`make -C clone --eval 'which: ; @go version' which`, false, "go" + requiredGoVersion,
 		},
 		{
 			"a script without make",
-			map[string]string{onPath: "1.19.8", inHome: neededGo},
-			"clone/.ci/build ./out . && ./out version", false, "go" + neededGo,
+			map[string]string{onPath: "1.19.8", inHome: requiredGoVersion},
+			"clone/.ci/build ./out . && ./out version", false, "go" + requiredGoVersion,
 		},
 		{
 			"one that switches",
@@ -39,34 +39,34 @@ func TestMakeChoosesGo(t *testing.T) {
 		},
 		{
 			"GO overrides",
-			map[string]string{onPath: neededGo, "my": "2.0.0"},
+			map[string]string{onPath: requiredGoVersion, "my": "2.0.0"},
 			"export GO=$HOST/my/go; " + build, false, "go2.0.0",
 		},
 		{
 			"GO is too old",
-			map[string]string{onPath: neededGo, "my": "1.19.8"},
+			map[string]string{onPath: requiredGoVersion, "my": "1.19.8"},
 			"make -C clone build GO=$HOST/my/go", true, "/my/go is Go 1.19.8",
 		},
 		{
 			"none is new enough",
 			map[string]string{onPath: "1.999rc1", inHome: "1.999.0"},
-			build, true, "needs Go " + neededGo + " or newer, but:\n  /usr/local/bin/go is Go 1.999rc1",
+			build, true, "needs Go " + requiredGoVersion + " or newer, but:\n  /usr/local/bin/go is Go 1.999rc1",
 		},
 		{"help and clean need none", nil, "make -C clone && make -C clone help clean", false, "one static binary"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			h := newHost(t)
-			h.clone("clone")
+			h := newFakeHost(t)
+			h.copyBuildFiles("clone")
 			for dir, version := range tt.installed {
-				h.installGo(dir, version)
+				h.installFakeGo(dir, version)
 			}
-			h.giveToUser()
+			h.chownToUser()
 			output, ok := h.runAsUser(tt.script)
 			if ok == tt.fails {
 				t.Errorf("success is %v:\n%s", ok, output)
 			}
-			wantOutput(t, output, tt.want)
+			checkOutputContains(t, output, tt.want)
 		})
 	}
 }
@@ -75,10 +75,10 @@ func TestMakeChoosesGo(t *testing.T) {
 func TestMakeAsRootLeavesNoRootOwnedFiles(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
-	h := newHost(t)
-	h.clone("home/clone")
-	h.installGo("home/sdk/go1/bin", neededGo)
-	h.giveToUser()
+	h := newFakeHost(t)
+	h.copyBuildFiles("home/clone")
+	h.installFakeGo("home/sdk/go1/bin", requiredGoVersion)
+	h.chownToUser()
 	const commit = `cd home/clone; git init -q; git add .; git -c user.name=a -c user.email=a@b commit -qm a
 		git tag v1.2.3; touch -d 2020-01-01 Makefile` // touch makes git rewrite its index
 	if output, ok := h.runAsUser(commit); !ok {
@@ -86,12 +86,12 @@ func TestMakeAsRootLeavesNoRootOwnedFiles(t *testing.T) {
 	}
 	output, _ := h.run("make -C home/clone build; home/clone/bin/brownout version",
 		"GOCACHE="+h.path("home/cache"), "XDG_CONFIG_HOME="+h.path("home/config"))
-	wantOutput(t, output, "v1.2.3 amd64")
+	checkOutputContains(t, output, "v1.2.3 amd64")
 	if output, ok := h.run(`make -C home/clone --eval 'fail: ; mkdir dist && touch dist/a && false' fail`); ok {
 		t.Errorf("a recipe's failure was lost:\n%s", output)
 	}
 	for path, uid := range h.fileOwners("home") {
-		if uid != nobody {
+		if uid != nobodyUID {
 			t.Errorf("%s belongs to user %d", path, uid)
 		}
 	}
@@ -99,10 +99,10 @@ func TestMakeAsRootLeavesNoRootOwnedFiles(t *testing.T) {
 
 func TestInstallWarnsIfBinaryIsNotOnSudoPath(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.clone("clone")
-	h.installGo("usr/local/bin", neededGo)
-	h.giveToUser()
+	h := newFakeHost(t)
+	h.copyBuildFiles("clone")
+	h.installFakeGo("usr/local/bin", requiredGoVersion)
+	h.chownToUser()
 	for args, want := range map[string]bool{
 		"SECURE_PATH=/nowhere:$HOST/usr/local/bin": false,
 		"SECURE_PATH=/nowhere":                     true,
