@@ -43,7 +43,7 @@ func main() {
 		return
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGINT, unix.SIGTERM)
-	err := bench(ctx)
+	err := runBenchmarks(ctx)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "kvbench:", err)
@@ -54,7 +54,7 @@ func main() {
 // A benchCase is one load under which all systems are measured: an operation and a number of clients.
 type benchCase struct {
 	name          string
-	read          bool
+	isRead        bool
 	clients       int
 	connPerClient bool               // true if each client has its own connection
 	minSpeedup    map[string]float64 // goals for kvserver's throughput, as a multiple of each named system's
@@ -68,25 +68,25 @@ var benchCases = []benchCase{
 	{name: "put", clients: 500, minSpeedup: map[string]float64{"etcd": 5}},
 	// Redis' own benchmark (redis-benchmark -c 500) gives each client a connection.
 	{name: "put, own connections", clients: 500, connPerClient: true, minSpeedup: map[string]float64{"redis": 0.6}},
-	{name: "linearizable read", read: true, clients: 1},
-	{name: "linearizable read", read: true, clients: 100, minSpeedup: map[string]float64{"etcd": 5}},
-	{name: "linearizable read, own connections", read: true, clients: 100, connPerClient: true},
+	{name: "linearizable read", isRead: true, clients: 1},
+	{name: "linearizable read", isRead: true, clients: 100, minSpeedup: map[string]float64{"etcd": 5}},
+	{name: "linearizable read, own connections", isRead: true, clients: 100, connPerClient: true},
 }
 
 // A sample is the measurement of one system in one case and one round.
 type sample struct {
 	kvload.Result
-	cpu float64 // CPU time per operation in µs, summed over the system's servers
+	cpuMicrosPerOp float64 // CPU time per operation in µs, summed over the system's servers
 }
 
 // A system is a running store that is part of the comparison.
 type system interface {
 	name() string
-	load(ctx context.Context, p benchCase, warm, d time.Duration) (kvload.Result, error)
+	runLoad(ctx context.Context, p benchCase, warm, d time.Duration) (kvload.Result, error)
 	pids() []int
 }
 
-func bench(ctx context.Context) (err error) {
+func runBenchmarks(ctx context.Context) (err error) {
 	var (
 		brownout = flag.String("brownout", "bin/brownout", "the `binary` that is compared")
 		against  = flag.String("against", "", "also another `binary` of brownout, as it was before a change")
@@ -128,7 +128,7 @@ func bench(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(*dir)) }()
-	n, err := newNet(ctx, 3)
+	n, err := newNetwork(ctx, 3)
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func bench(ctx context.Context) (err error) {
 		}
 		systems = append(systems, s)
 	}
-	m := &meter{systems: systems, dir: *dir, warmup: *warm, duration: *d, samples: map[string][]sample{}}
+	m := &benchRunner{systems: systems, dir: *dir, warmup: *warm, duration: *d, samples: map[string][]sample{}}
 	for r := range *rounds {
 		for _, p := range benchCases {
 			if !wanted.MatchString(fmt.Sprintf("%s/%d", p.name, p.clients)) {
@@ -174,16 +174,16 @@ func bench(ctx context.Context) (err error) {
 }
 
 // A benchRunner puts load on the systems and collects the measurements.
-type meter struct {
+type benchRunner struct {
 	systems          []system
 	dir              string
 	warmup, duration time.Duration
 
-	samples        map[string][]sample // the samples of all rounds, by benchCase.sampleKey
-	fsyncLatencies []time.Duration     // median fdatasync latencies, measured between the loads
-	externalCPU    []float64           // for each load, the share of CPU time that other processes used
-	repeated       int                 // number of attempts that were repeated because the disk stalled
-	disturbed      int                 // number of measurements kept although the disk stalled in every attempt
+	samples           map[string][]sample // the samples of all rounds, by benchCase.sampleKey
+	fsyncLatencies    []time.Duration     // median fdatasync latencies, measured between the loads
+	externalCPUShares []float64           // for each load, the share of CPU time that other processes used
+	repeatedCount     int                 // number of attempts that were repeated because the disk stalled
+	disturbedCount    int                 // number of measurements kept although the disk stalled in every attempt
 }
 
 // These constants control when a measurement is repeated because the disk stalled.
@@ -194,7 +194,7 @@ const (
 
 // measure takes one sample of each system in one case. If the disk stalled or a system completed no operation, it takes
 // all samples again, up to maxAttempts times in total.
-func (m *meter) measure(ctx context.Context, round int, p benchCase) error {
+func (m *benchRunner) measure(ctx context.Context, round int, p benchCase) error {
 	for attempt := 1; ; attempt++ {
 		samples, fsyncLatencies, err := m.measureOnce(ctx, round, p)
 		if err != nil {
@@ -205,11 +205,11 @@ func (m *meter) measure(ctx context.Context, round int, p benchCase) error {
 			disturbed = disturbed || s.Ops == 0
 		}
 		if disturbed && attempt < maxAttempts {
-			m.repeated++
+			m.repeatedCount++
 			continue
 		}
 		if disturbed {
-			m.disturbed++
+			m.disturbedCount++
 		}
 		m.fsyncLatencies = append(m.fsyncLatencies, fsyncLatencies...)
 		for _, i := range slices.Sorted(maps.Keys(samples)) {
@@ -224,7 +224,7 @@ func (m *meter) measure(ctx context.Context, round int, p benchCase) error {
 
 // measureOnce loads each system in turn, and measures the fdatasync latency before and after each load. The order of
 // the systems rotates with the round.
-func (m *meter) measureOnce(
+func (m *benchRunner) measureOnce(
 	ctx context.Context, round int, p benchCase,
 ) (samples map[string]sample, fsyncLatencies []time.Duration, err error) {
 	samples = map[string]sample{}
@@ -249,31 +249,31 @@ func (m *meter) measureOnce(
 			return nil, nil, err
 		}
 		all := m.ownCPU()
-		own := cpuOf(s)
-		res, err := s.load(ctx, p, m.warmup, m.duration)
+		own := cpuTimeOf(s)
+		res, err := s.runLoad(ctx, p, m.warmup, m.duration)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s, %s by %d clients: %w", s.name(), p.name, p.clients, err)
 		}
-		own = cpuOf(s) - own
+		own = cpuTimeOf(s) - own
 		after, err := proc.ReadHost()
 		if err != nil {
 			return nil, nil, err
 		}
 		spent := after.CPU.Sub(host.CPU)
-		m.externalCPU = append(m.externalCPU, max(0, (spent.Busy()-m.ownCPU()+all).Seconds()/spent.Total().Seconds()))
+		m.externalCPUShares = append(m.externalCPUShares, max(0, (spent.Busy()-m.ownCPU()+all).Seconds()/spent.Total().Seconds()))
 		x := sample{Result: res}
 		if res.Ops > 0 {
-			x.cpu = own.Seconds() * 1e6 / float64(res.Ops) * m.duration.Seconds() / (m.warmup + m.duration).Seconds()
+			x.cpuMicrosPerOp = own.Seconds() * 1e6 / float64(res.Ops) * m.duration.Seconds() / (m.warmup + m.duration).Seconds()
 		}
-		samples[p.key(s)] = x
+		samples[p.sampleKey(s)] = x
 	}
 	return samples, fsyncLatencies, nil
 }
 
 // ownCPU returns the CPU time that this process and all systems have used so far.
-func (m *meter) ownCPU() (all time.Duration) {
+func (m *benchRunner) ownCPU() (all time.Duration) {
 	for _, s := range m.systems {
-		all += cpuOf(s)
+		all += cpuTimeOf(s)
 	}
 	if st, err := proc.ReadStat(os.Getpid()); err == nil {
 		all += st.User + st.System
@@ -281,9 +281,11 @@ func (m *meter) ownCPU() (all time.Duration) {
 	return all
 }
 
-func (p benchCase) key(s system) string { return fmt.Sprint(p.name, "/", p.clients, "/", s.name()) }
+func (p benchCase) sampleKey(s system) string {
+	return fmt.Sprint(p.name, "/", p.clients, "/", s.name())
+}
 
-func cpuOf(s system) (all time.Duration) {
+func cpuTimeOf(s system) (all time.Duration) {
 	for _, pid := range s.pids() {
 		if st, err := proc.ReadStat(pid); err == nil {
 			all += st.User + st.System
@@ -293,7 +295,7 @@ func cpuOf(s system) (all time.Duration) {
 }
 
 // report prints the table of results, and whether the goals were reached.
-func (m *meter) report() error {
+func (m *benchRunner) report() error {
 	systems := m.systems
 	got := m.samples
 	fsyncLatencies := m.fsyncLatencies
@@ -301,9 +303,9 @@ func (m *meter) report() error {
 	fmt.Fprintln(w, "operation\tclients\tsystem\tper second\tp50 µs\tp99 µs\tserver CPU µs\tbrownout is\tp99 is\tgoal")
 	missed := 0
 	for _, p := range benchCases {
-		ours := got[p.key(systems[0])]
+		ours := got[p.sampleKey(systems[0])]
 		for _, s := range systems {
-			g := got[p.key(s)]
+			g := got[p.sampleKey(s)]
 			if len(g) == 0 {
 				continue
 			}
@@ -313,7 +315,7 @@ func (m *meter) report() error {
 			}
 			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t", p.name, p.clients, s.name(),
 				formatMedianAndRange(g, "%.0f", func(s sample) float64 { return s.PerSecond() }), us(0.5), us(0.99),
-				formatMedianAndRange(g, "%.1f", func(s sample) float64 { return s.cpu }))
+				formatMedianAndRange(g, "%.1f", func(s sample) float64 { return s.cpuMicrosPerOp }))
 			if s.name() == systems[0].name() {
 				fmt.Fprintln(w, "\t\t")
 				continue
@@ -323,10 +325,10 @@ func (m *meter) report() error {
 				func(a, b sample) float64 { return float64(a.Quantile(0.99)) / float64(b.Quantile(0.99)) })
 			goal := ""
 			if want, ok := p.minSpeedup[s.name()]; ok {
-				goal = fmt.Sprintf("≥ %gx: ", want) + verdict(median(faster) >= want, &missed)
+				goal = fmt.Sprintf("≥ %gx: ", want) + goalStatus(median(faster) >= want, &missed)
 			}
 			if p.p99Reference == s.name() {
-				goal += ", p99 no worse: " + verdict(median(tail) <= 1, &missed)
+				goal += ", p99 no worse: " + goalStatus(median(tail) <= 1, &missed)
 			}
 			fmt.Fprintf(w, "%s\t%s\t%s\n", formatRatios(faster), formatRatios(tail), goal)
 		}
@@ -340,18 +342,18 @@ func (m *meter) report() error {
 		fmt.Printf("\nfdatasync of 512 appended bytes: p50 %v (median of %d readings between the measurements, %v to %v)\n",
 			f.Round(time.Microsecond), len(fsyncLatencies), fsyncLatencies[0].Round(time.Microsecond),
 			fsyncLatencies[len(fsyncLatencies)-1].Round(time.Microsecond))
-		if g := got[benchCases[0].key(systems[0])]; len(g) > 0 {
+		if g := got[benchCases[0].sampleKey(systems[0])]; len(g) > 0 {
 			x := make([]float64, len(g))
 			for i := range g {
 				x[i] = float64(g[i].Quantile(0.5)) / float64(2*f+100*time.Microsecond)
 			}
 			fmt.Printf("one client's put p50 is %s (2 fdatasync p50 + 100 µs); goal ≤ 1.3x: %s\n", formatRatios(x),
-				verdict(median(x) <= 1.3, &missed))
+				goalStatus(median(x) <= 1.3, &missed))
 		}
 	}
-	if len(m.externalCPU) > 0 {
+	if len(m.externalCPUShares) > 0 {
 		fmt.Printf("others used %.0f %% of the CPUs (median; at most %.0f %%); %d points were measured again because the disk stalled, %d were kept although it did\n",
-			100*median(m.externalCPU), 100*slices.Max(m.externalCPU), m.repeated, m.disturbed)
+			100*median(m.externalCPUShares), 100*slices.Max(m.externalCPUShares), m.repeatedCount, m.disturbedCount)
 	}
 	if missed > 0 {
 		return fmt.Errorf("%d goals were missed", missed)
@@ -360,7 +362,7 @@ func (m *meter) report() error {
 }
 
 // goalStatus returns "reached" or "MISSED" for a goal, and counts a miss in *missed.
-func verdict(ok bool, missed *int) string {
+func goalStatus(ok bool, missed *int) string {
 	if ok {
 		return "reached"
 	}

@@ -31,7 +31,7 @@ type network struct {
 	wg     sync.WaitGroup
 }
 
-func newNet(ctx context.Context, nodes int) (n *network, err error) {
+func newNetwork(ctx context.Context, nodes int) (n *network, err error) {
 	n = &network{closed: make(chan struct{})}
 	defer func() {
 		if err != nil {
@@ -117,7 +117,7 @@ func (n *network) dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // retryUntilSuccess calls try until it succeeds, for at most 30 seconds.
-func eventually(ctx context.Context, what string, try func() error) error {
+func retryUntilSuccess(ctx context.Context, what string, try func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)

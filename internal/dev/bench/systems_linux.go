@@ -25,23 +25,23 @@ import (
 // errNotInstalled means that a system is not installed on this machine.
 var errNotInstalled = errors.New("not installed")
 
-var value = strings.Repeat("v", valueSize)
+var benchValue = strings.Repeat("v", valueSize)
 
-func key(i int64) string { return "key:" + strconv.FormatInt(i*7919%numKeys, 10) }
+func benchKey(i int64) string { return "key:" + strconv.FormatInt(i*7919%numKeys, 10) }
 
 // A respSystem is a system that speaks RESP, the Redis protocol.
 type respSystem struct {
-	n      *network
-	title  string
-	procs  []int
-	leader func(ctx context.Context) (addr string, err error)
+	n          *network
+	systemName string
+	procs      []int
+	findLeader func(ctx context.Context) (addr string, err error)
 }
 
-func (s *respSystem) name() string { return s.title }
+func (s *respSystem) name() string { return s.systemName }
 func (s *respSystem) pids() []int  { return s.procs }
 
-func (s *respSystem) load(ctx context.Context, p benchCase, warm, d time.Duration) (kvload.Result, error) {
-	addr, err := s.leader(ctx)
+func (s *respSystem) runLoad(ctx context.Context, p benchCase, warm, d time.Duration) (kvload.Result, error) {
+	addr, err := s.findLeader(ctx)
 	if err != nil {
 		return kvload.Result{}, err
 	}
@@ -56,18 +56,18 @@ func (s *respSystem) load(ctx context.Context, p benchCase, warm, d time.Duratio
 	defer kvload.Close(conns)
 	spec := kvload.Spec{
 		Conns: conns, Clients: p.clients, Warm: warm, Time: d, Want: "+OK",
-		Command: func(b []byte, i int64) []byte { return kvload.Append(b, "SET", key(i), value) },
+		Command: func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), benchValue) },
 	}
-	if p.read {
+	if p.isRead {
 		spec.Want = "$" + strconv.Itoa(valueSize)
-		spec.Command = func(b []byte, i int64) []byte { return kvload.Append(b, "GET", key(i)) }
+		spec.Command = func(b []byte, i int64) []byte { return kvload.Append(b, "GET", benchKey(i)) }
 	}
 	return kvload.Run(spec)
 }
 
 // preloadKeys writes a value to every key of the benchmark.
-func (s *respSystem) fill(ctx context.Context) error {
-	addr, err := s.leader(ctx)
+func (s *respSystem) preloadKeys(ctx context.Context) error {
+	addr, err := s.findLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (s *respSystem) fill(ctx context.Context) error {
 	defer conn.Close()
 	_, err = kvload.Run(kvload.Spec{
 		Conns: []net.Conn{conn}, Clients: 64, Count: numKeys, Want: "+OK",
-		Command: func(b []byte, i int64) []byte { return kvload.Append(b, "SET", key(i), value) },
+		Command: func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), benchValue) },
 	})
 	return err
 }
@@ -106,7 +106,7 @@ func startBrownout(ctx context.Context, n *network, name, binary, dir string, po
 	if err != nil {
 		return nil, err
 	}
-	s := &respSystem{n: n, title: name}
+	s := &respSystem{n: n, systemName: name}
 	var peers []kvserver.Peer
 	for i, a := range n.addrs {
 		peers = append(peers, kvserver.Peer{
@@ -137,8 +137,8 @@ func startBrownout(ctx context.Context, n *network, name, binary, dir string, po
 		s.procs = append(s.procs, pid)
 	}
 	at := peers[0].Client
-	s.leader = func(ctx context.Context) (string, error) {
-		err := eventually(ctx, "find brownout's leader", func() error {
+	s.findLeader = func(ctx context.Context) (string, error) {
+		err := retryUntilSuccess(ctx, "find brownout's leader", func() error {
 			line, err := s.command(ctx, at, "EXISTS", "x")
 			if f := strings.Fields(line); len(f) == 3 && f[0] == "-MOVED" { // MOVED slot host:port
 				at = f[2]
@@ -150,7 +150,7 @@ func startBrownout(ctx context.Context, n *network, name, binary, dir string, po
 		})
 		return at, err
 	}
-	return s, s.fill(ctx)
+	return s, s.preloadKeys(ctx)
 }
 
 func startRedis(ctx context.Context, n *network, dir string) (system, error) {
@@ -168,9 +168,9 @@ func startRedis(ctx context.Context, n *network, dir string) (system, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &respSystem{n: n, title: "redis", procs: []int{pid}}
-	s.leader = func(ctx context.Context) (string, error) {
-		return addr + ":6390", eventually(ctx, "wait for redis", func() error {
+	s := &respSystem{n: n, systemName: "redis", procs: []int{pid}}
+	s.findLeader = func(ctx context.Context) (string, error) {
+		return addr + ":6390", retryUntilSuccess(ctx, "wait for redis", func() error {
 			line, err := s.command(ctx, addr+":6390", "PING")
 			if err == nil && line != "+PONG" {
 				err = errors.New(line)
@@ -178,25 +178,25 @@ func startRedis(ctx context.Context, n *network, dir string) (system, error) {
 			return err
 		})
 	}
-	return s, s.fill(ctx)
+	return s, s.preloadKeys(ctx)
 }
 
 // An etcdSystem is an etcd cluster, which receives its load through etcd's own client library.
-type etcd struct {
+type etcdSystem struct {
 	n     *network
 	procs []int
 	addrs []string
 }
 
-func (e *etcd) name() string { return "etcd" }
-func (e *etcd) pids() []int  { return e.procs }
+func (e *etcdSystem) name() string { return "etcd" }
+func (e *etcdSystem) pids() []int  { return e.procs }
 
 func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	e := &etcd{n: n}
+	e := &etcdSystem{n: n}
 	var members []string
 	for i, a := range n.addrs {
 		members = append(members, fmt.Sprintf("n%d=http://%s:2380", i+1, a))
@@ -218,10 +218,10 @@ func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 		e.addrs = append(e.addrs, a.String()+":2379")
 	}
 	// Write all keys, with few enough concurrent requests that etcd refuses none.
-	return e, eventually(ctx, "wait for etcd", func() error {
+	return e, retryUntilSuccess(ctx, "wait for etcd", func() error {
 		fillCtx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
-		clients, err := e.clients(fillCtx, maxConns)
+		clients, err := e.connectToLeader(fillCtx, maxConns)
 		if err != nil {
 			return err
 		}
@@ -232,7 +232,7 @@ func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 		for w := range errs {
 			wg.Go(func() {
 				for i := next.Add(1) - 1; i < numKeys && errs[w] == nil; i = next.Add(1) - 1 {
-					_, errs[w] = clients[w%len(clients)].Put(fillCtx, key(i), value)
+					_, errs[w] = clients[w%len(clients)].Put(fillCtx, benchKey(i), benchValue)
 				}
 			})
 		}
@@ -242,10 +242,10 @@ func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 }
 
 // connectToLeader returns n clients that are connected to the leader.
-func (e *etcd) clients(ctx context.Context, n int) (all []*clientv3.Client, err error) {
+func (e *etcdSystem) connectToLeader(ctx context.Context, n int) (all []*clientv3.Client, err error) {
 	at := ""
 	for _, a := range e.addrs {
-		c, err := e.client(a)
+		c, err := e.newClient(a)
 		if err != nil {
 			return nil, err
 		}
@@ -259,7 +259,7 @@ func (e *etcd) clients(ctx context.Context, n int) (all []*clientv3.Client, err 
 		return nil, errors.New("no leader")
 	}
 	for range n {
-		c, err := e.client(at)
+		c, err := e.newClient(at)
 		if err != nil {
 			closeClients(all)
 			return nil, err
@@ -269,7 +269,7 @@ func (e *etcd) clients(ctx context.Context, n int) (all []*clientv3.Client, err 
 	return all, nil
 }
 
-func (e *etcd) client(addr string) (*clientv3.Client, error) {
+func (e *etcdSystem) newClient(addr string) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{
 		Endpoints: []string{addr}, DialTimeout: 5 * time.Second,
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return e.n.dial(ctx, addr) })},
@@ -282,10 +282,10 @@ func closeClients(all []*clientv3.Client) {
 	}
 }
 
-func (e *etcd) load(ctx context.Context, p benchCase, warm, d time.Duration) (kvload.Result, error) {
+func (e *etcdSystem) runLoad(ctx context.Context, p benchCase, warm, d time.Duration) (kvload.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, warm+d+20*time.Second)
 	defer cancel()
-	clients, err := e.clients(ctx, min(p.clients, maxConns))
+	clients, err := e.connectToLeader(ctx, min(p.clients, maxConns))
 	if err != nil {
 		return kvload.Result{}, err
 	}
@@ -305,13 +305,13 @@ func (e *etcd) load(ctx context.Context, p benchCase, warm, d time.Duration) (kv
 					return
 				}
 				var err error
-				if k := key(next.Add(1) - 1); p.read {
+				if k := benchKey(next.Add(1) - 1); p.isRead {
 					var got *clientv3.GetResponse
 					if got, err = c.Get(ctx, k); err == nil && len(got.Kvs) != 1 {
 						err = fmt.Errorf("%s has %d values", k, len(got.Kvs))
 					}
 				} else {
-					_, err = c.Put(ctx, k, value)
+					_, err = c.Put(ctx, k, benchValue)
 				}
 				if err != nil {
 					errs[w] = err
