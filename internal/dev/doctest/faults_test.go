@@ -9,9 +9,9 @@ import (
 	"brownout/internal/plan"
 )
 
-const faultsPage = docs + "reference/faults.md"
+const faultsPage = docsDir + "reference/faults.md"
 
-func TestGeneratedFaults(t *testing.T) {
+func TestGeneratedDocsDescribeEveryFault(t *testing.T) {
 	var b strings.Builder
 	first := map[string]string{} // maps a parameter's description to the first fault that has it
 	for _, k := range plan.Kinds {
@@ -27,12 +27,12 @@ func TestGeneratedFaults(t *testing.T) {
 			b.WriteString(" It needs no `for`.")
 		}
 		fmt.Fprintf(&b, "\n\n**Mechanism** (%s): %s.\n\n", Code(plan.Providers[k.Name]...), mechanism)
-		fmt.Fprintf(&b, "**Verified by** %s.\n\n%s", k.Probe, faultParameters(k, first))
+		fmt.Fprintf(&b, "**Verified by** %s.\n\n%s", k.Probe, formatFaultParameters(k, first))
 	}
 	Generated(t, faultsPage, "faults", b.String())
 }
 
-func TestGeneratedFaultIndex(t *testing.T) {
+func TestGeneratedDocsIndexLinksToEveryFault(t *testing.T) {
 	families := map[string][]string{}
 	for _, k := range plan.Kinds {
 		family, _, _ := strings.Cut(k.Name, ".")
@@ -49,9 +49,9 @@ func faultLink(name string) string {
 	return "[" + name + "](#" + strings.ReplaceAll(name, ".", "") + ")"
 }
 
-// faultParameters lists the parameters of a fault. For a parameter that an earlier fault also has, it only links to
+// formatFaultParameters lists the parameters of a fault. For a parameter that an earlier fault also has, it only links to
 // that fault.
-func faultParameters(k plan.Kind, first map[string]string) (list string) {
+func formatFaultParameters(k plan.Kind, first map[string]string) (list string) {
 	if k.Where == plan.Cut {
 		list = Item("split", "groups between which no packet passes, as in `\"n1 | n2,n3\"`; others keep their links")
 	}
@@ -93,7 +93,7 @@ func formatParameter(p plan.Param) string {
 	return fmt.Sprintf("- `%s`%s (%s): %s\n", p.Name, mark, Text(values), Text(p.Doc))
 }
 
-func TestGeneratedRefusals(t *testing.T) {
+func TestGeneratedDocsListWhatEachInjectionMechanismCannotDo(t *testing.T) {
 	reasons := map[string][]string{}
 	for _, k := range plan.Kinds {
 		for _, provider := range plan.Providers[k.Name] {
@@ -111,7 +111,7 @@ func TestGeneratedRefusals(t *testing.T) {
 	Generated(t, faultsPage, "refusals", list)
 }
 
-func TestGeneratedFixes(t *testing.T) {
+func TestGeneratedDocsDescribeEveryMitigation(t *testing.T) {
 	list := ""
 	for _, k := range plan.FixKinds {
 		about := k.Doc + ". Verified by " + k.Probe + "."
@@ -148,7 +148,7 @@ var providerNeeds = map[string]string{
 	"signal":     "nothing more",
 }
 
-func TestGeneratedNeeds(t *testing.T) {
+func TestGeneratedDocsListHostRequirementsOfEveryFault(t *testing.T) {
 	kinds := map[string][]string{}
 	for _, k := range plan.Kinds {
 		need := providerNeeds[plan.Providers[k.Name][0]]
@@ -161,5 +161,5 @@ func TestGeneratedNeeds(t *testing.T) {
 	for _, need := range sortedKeys(kinds) {
 		table += Row(Code(kinds[need]...), need)
 	}
-	Generated(t, docs+"start/install.md", "needs", table)
+	Generated(t, docsDir+"start/install.md", "needs", table)
 }

@@ -58,11 +58,11 @@ func (s *schema) describe() string {
 	if slices.Contains(words, "yes") { // a boolean, whose values need no list
 		return s.Description
 	}
-	return withValues(s.Description, words)
+	return appendAllowedValues(s.Description, words)
 }
 
 // appendAllowedValues adds the list of allowed values to a description that does not already name them all.
-func withValues(description string, words []string) string {
+func appendAllowedValues(description string, words []string) string {
 	if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(description, w) }) {
 		return description + "; values: " + Code(words...)
 	}
@@ -71,7 +71,7 @@ func withValues(description string, words []string) string {
 
 // formatFieldList describes fields as a nested Markdown list. seen maps each field that has been described to the path
 // of its section. For such a field, the list only refers to that section.
-func fieldList(fields map[string]schema, path, indent string, seen map[string]string) (list string) {
+func formatFieldList(fields map[string]schema, path, indent string, seen map[string]string) (list string) {
 	var fresh []string
 	repeated := map[string][]string{}
 	for _, name := range sortedKeys(fields) {
@@ -95,7 +95,7 @@ func fieldList(fields map[string]schema, path, indent string, seen map[string]st
 		field := fields[name]
 		list += indent + Item(name, field.describe())
 		if name != "config" && name != "mix" { // the pages on targets and workloads describe their fields
-			list += fieldList(field.fields(), path+"."+name, indent+"  ", seen)
+			list += formatFieldList(field.fields(), path+"."+name, indent+"  ", seen)
 		}
 	}
 	for _, earlier := range sortedKeys(repeated) {
@@ -104,7 +104,7 @@ func fieldList(fields map[string]schema, path, indent string, seen map[string]st
 	return list
 }
 
-func TestGeneratedFields(t *testing.T) {
+func TestGeneratedDocsDescribeEveryScenarioField(t *testing.T) {
 	encoded, err := scenarios.Schema()
 	if err != nil {
 		t.Fatal(err)
@@ -118,8 +118,8 @@ func TestGeneratedFields(t *testing.T) {
 	sections := ""
 	for _, name := range []string{"target", "network", "workload", "timeline", "checks"} {
 		section := top[name]
-		sections += "\n## " + name + "\n\n" + fieldList(section.fields(), name, "", seen)
+		sections += "\n## " + name + "\n\n" + formatFieldList(section.fields(), name, "", seen)
 		top[name] = schema{Description: section.Description}
 	}
-	Generated(t, docs+"reference/scenario.md", "fields", "## Top level\n\n"+fieldList(top, "", "", seen)+sections)
+	Generated(t, docsDir+"reference/scenario.md", "fields", "## Top level\n\n"+formatFieldList(top, "", "", seen)+sections)
 }

@@ -9,24 +9,24 @@ import (
 	"brownout/internal/target"
 )
 
-func TestGeneratedSettings(t *testing.T) {
+func TestGeneratedDocsListTheSettingsOfEveryStore(t *testing.T) {
 	for _, def := range target.Defs {
 		if len(def.Settings) == 0 || def.Name == "valkey" { // Valkey has the settings of Redis
 			continue
 		}
 		table := Header("setting", "default", "meaning")
 		for _, s := range def.Settings {
-			table += Row(Code(s.Name), s.Default, withValues(s.Doc, s.Words))
+			table += Row(Code(s.Name), s.Default, appendAllowedValues(s.Doc, s.Words))
 		}
 		page := "targets/stores.md"
 		if def.Name == "kvserver" {
 			page = "targets/kvserver.md"
 		}
-		Generated(t, docs+page, def.Name, table)
+		Generated(t, docsDir+page, def.Name, table)
 	}
 }
 
-func TestGeneratedCauses(t *testing.T) {
+func TestGeneratedDocsExplainEveryCauseOfSlowness(t *testing.T) {
 	line := func(s string) string { return strings.Join(strings.Fields(s), " ") }
 	var b strings.Builder
 	for _, l := range lessons.All {
@@ -36,10 +36,10 @@ func TestGeneratedCauses(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "\n**Remedy.** %s See `brownout learn %s`.\n", line(l.Cure), l.Culprit)
 	}
-	Generated(t, docs+"diagnose/causes.md", "causes", b.String())
+	Generated(t, docsDir+"diagnose/causes.md", "causes", b.String())
 }
 
-func TestGeneratedExample(t *testing.T) {
-	scenario := read(t, docs+"examples/mystore/mystore.yaml")
-	Generated(t, docs+"targets/your-own-system.md", "mystore", Fenced("yaml", scenario))
+func TestGeneratedDocsQuoteTheCurrentExampleScenario(t *testing.T) {
+	scenario := readFile(t, docsDir+"examples/mystore/mystore.yaml")
+	Generated(t, docsDir+"targets/your-own-system.md", "mystore", Fenced("yaml", scenario))
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // telemetrySources describes the sources of telemetry, in the order of the manual's page on metrics.
-var sources = []struct{ name, about string }{
+var telemetrySources = []struct{ name, about string }{
 	{run.HostSource, "The whole machine, as node `host`, twice a second."},
 	{run.CgroupSource, "A node's cgroup. A metric that the host does not provide is missing, never 0."},
 	{run.IOSource, "Sums over a node's processes. The totals drop when a process exits."},
@@ -27,9 +27,9 @@ var sources = []struct{ name, about string }{
 	{run.PrometheusSource, "The series of the endpoint that `target.metrics` names, and these two."},
 }
 
-func TestGeneratedMetrics(t *testing.T) {
+func TestGeneratedDocsListEveryTelemetryMetric(t *testing.T) {
 	lists := map[string]map[string]string{} // Markdown lists of metrics, by source and kind
-	for _, s := range sources {
+	for _, s := range telemetrySources {
 		lists[s.name] = map[string]string{}
 	}
 	for _, m := range run.AllMetrics() {
@@ -48,19 +48,19 @@ func TestGeneratedMetrics(t *testing.T) {
 	for _, p := range run.MetricParts {
 		b.WriteString(Row(Code("{"+p.Name+"}"), Code(p.Words...), p.Doc))
 	}
-	for _, s := range sources {
+	for _, s := range telemetrySources {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n", s.name, s.about)
 		for _, kind := range sortedKeys(lists[s.name]) {
 			fmt.Fprintf(&b, "\nIts %ss:\n\n%s", kind, lists[s.name][kind])
 		}
 	}
-	Generated(t, docs+"reference/metrics.md", "metrics", b.String())
+	Generated(t, docsDir+"reference/metrics.md", "metrics", b.String())
 }
 
-func TestGeneratedStatistics(t *testing.T) {
+func TestGeneratedDocsListEveryStatisticForExpectations(t *testing.T) {
 	table := Header("metric", "meaning", "example")
 	for _, s := range metric.Statistics {
 		table += Row(Code(s.Name), s.Doc, Code(s.Example+" "+s.Limit))
 	}
-	Generated(t, docs+"write/expectations.md", "statistics", table)
+	Generated(t, docsDir+"write/expectations.md", "statistics", table)
 }

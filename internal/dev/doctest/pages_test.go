@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	repo = "../../../"
-	docs = repo + "docs/"
+	repoRoot = "../../../"
+	docsDir  = repoRoot + "docs/"
 )
 
-func read(t *testing.T, file string) string {
+func readFile(t *testing.T, file string) string {
 	t.Helper()
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -51,20 +51,20 @@ func TestTheManualStaysShort(t *testing.T) {
 		maxPages = 35
 		maxWords = 50_000
 	)
-	pages := append(findFiles(t, docs, ".md"), repo+"README.md")
+	pages := append(findFiles(t, docsDir, ".md"), repoRoot+"README.md")
 	words := 0
 	for _, page := range pages {
-		words += len(strings.Fields(read(t, page)))
+		words += len(strings.Fields(readFile(t, page)))
 	}
 	if len(pages) > maxPages || words > maxWords {
 		t.Errorf("%d pages and %d words, want at most %d and %d", len(pages), words, maxPages, maxWords)
 	}
 }
 
-func TestTheIndexListsEveryPage(t *testing.T) {
-	index := read(t, docs+"README.md")
-	for _, page := range findFiles(t, docs, ".md") {
-		name := strings.TrimPrefix(page, docs)
+func TestDocsIndexListsEveryPage(t *testing.T) {
+	index := readFile(t, docsDir+"README.md")
+	for _, page := range findFiles(t, docsDir, ".md") {
+		name := strings.TrimPrefix(page, docsDir)
 		if name != "README.md" && !strings.Contains(index, "("+name+")") {
 			t.Errorf("docs/README.md does not list %s", name)
 		}
@@ -72,11 +72,11 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 }
 
 var (
-	fence           = regexp.MustCompile("(?ms)^```.*?^```$")
-	link            = regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)
-	heading         = regexp.MustCompile(`(?m)^#+ (.*)$`)
-	nonSlugChar     = regexp.MustCompile(`[^\pL\pN_ -]`)
-	docsPathMention = regexp.MustCompile(`(docs/[\w/-]+\.(?:md|yaml))(?:#([\w-]+))?`)
+	codeFencePattern = regexp.MustCompile("(?ms)^```.*?^```$")
+	linkPattern      = regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)
+	headingPattern   = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	nonSlugChar      = regexp.MustCompile(`[^\pL\pN_ -]`)
+	docsPathMention  = regexp.MustCompile(`(docs/[\w/-]+\.(?:md|yaml))(?:#([\w-]+))?`)
 )
 
 // checkLinkTarget fails the test unless file exists and has the anchor, if there is one.
@@ -89,7 +89,7 @@ func checkLinkTarget(t *testing.T, from, file, anchor string) {
 	if anchor == "" {
 		return
 	}
-	for _, h := range heading.FindAllStringSubmatch(fence.ReplaceAllString(read(t, file), ""), -1) {
+	for _, h := range headingPattern.FindAllStringSubmatch(codeFencePattern.ReplaceAllString(readFile(t, file), ""), -1) {
 		if strings.ReplaceAll(nonSlugChar.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == anchor {
 			return
 		}
@@ -97,10 +97,10 @@ func checkLinkTarget(t *testing.T, from, file, anchor string) {
 	t.Errorf("%s links to #%s, which %s lacks", from, anchor, file)
 }
 
-func TestLinksResolve(t *testing.T) {
-	pages := []string{repo + "README.md", repo + "ARCHITECTURE.md", repo + "CONTRIBUTING.md"}
-	for _, page := range slices.Concat(pages, findFiles(t, docs, ".md"), findFiles(t, repo+"kvserver", ".md")) {
-		for _, m := range link.FindAllStringSubmatch(fence.ReplaceAllString(read(t, page), ""), -1) {
+func TestMarkdownLinksPointToExistingFilesAndHeadings(t *testing.T) {
+	pages := []string{repoRoot + "README.md", repoRoot + "ARCHITECTURE.md", repoRoot + "CONTRIBUTING.md"}
+	for _, page := range slices.Concat(pages, findFiles(t, docsDir, ".md"), findFiles(t, repoRoot+"kvserver", ".md")) {
+		for _, m := range linkPattern.FindAllStringSubmatch(codeFencePattern.ReplaceAllString(readFile(t, page), ""), -1) {
 			file := page
 			if m[1] != "" {
 				file = path.Join(path.Dir(page), m[1])
@@ -111,14 +111,14 @@ func TestLinksResolve(t *testing.T) {
 }
 
 // Comments, messages, scenarios and commands in the manual name pages and examples by their paths.
-func TestMentionedPagesExist(t *testing.T) {
-	files := []string{repo + "Makefile", repo + "Containerfile", repo + "action.yml"}
+func TestDocsPathsMentionedInSourceFilesExist(t *testing.T) {
+	files := []string{repoRoot + "Makefile", repoRoot + "Containerfile", repoRoot + "action.yml"}
 	for _, dir := range strings.Fields("checker cluster cmd docs faults internal kvserver scenarios") {
-		files = append(files, findFiles(t, repo+dir, ".go", ".md", ".sh", ".tmpl", ".yaml", ".yml")...)
+		files = append(files, findFiles(t, repoRoot+dir, ".go", ".md", ".sh", ".tmpl", ".yaml", ".yml")...)
 	}
 	for _, file := range files {
-		for _, m := range docsPathMention.FindAllStringSubmatch(read(t, file), -1) {
-			checkLinkTarget(t, file, repo+m[1], m[2])
+		for _, m := range docsPathMention.FindAllStringSubmatch(readFile(t, file), -1) {
+			checkLinkTarget(t, file, repoRoot+m[1], m[2])
 		}
 	}
 }

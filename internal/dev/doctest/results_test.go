@@ -11,7 +11,7 @@ import (
 
 // inconclusiveCauses describes the cause behind each reason for an inconclusive run. The manual's table adds the remedy
 // that a result prints.
-var inconclusive = map[run.Reason]string{
+var inconclusiveCauses = map[run.Reason]string{
 	run.WasInterrupted:  "Ctrl-C or a signal",
 	run.ChangedByHand:   "the run was changed from the live view",
 	run.TestbedBroken:   "a component of brownout failed",
@@ -49,21 +49,21 @@ var inconclusive = map[run.Reason]string{
 	run.RequestFailing:  "an HTTP request never succeeded, or not at the end",
 }
 
-func TestGeneratedReasons(t *testing.T) {
-	verdicts := read(t, docs+"start/results.md")
+func TestGeneratedDocsExplainEveryReasonForAVerdict(t *testing.T) {
+	verdicts := readFile(t, docsDir+"start/results.md")
 	table := Header("reason", "cause", "remedy")
 	for _, r := range slices.Sorted(slices.Values(run.Reasons())) {
 		name := Code(string(r))
-		if cause := inconclusive[r]; cause != "" {
+		if cause := inconclusiveCauses[r]; cause != "" {
 			table += Row(name, cause, text.Next(run.Result{Verdict: run.Inconclusive, Reason: r}))
 		} else if !strings.Contains(verdicts, name) {
 			t.Errorf("neither docs/start/results.md nor the table inconclusive explains %s", r)
 		}
 	}
-	Generated(t, docs+"start/troubleshooting.md", "reasons", table)
+	Generated(t, docsDir+"start/troubleshooting.md", "reasons", table)
 }
 
-func TestGeneratedFiles(t *testing.T) {
+func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
 	table := Header("file", "content")
 	for _, f := range [][2]string{
 		{run.ResultFile, "all verdicts and metrics"},
@@ -89,5 +89,5 @@ func TestGeneratedFiles(t *testing.T) {
 	} {
 		table += Row(Code(f[0]), f[1])
 	}
-	Generated(t, docs+"reference/files.md", "files", table)
+	Generated(t, docsDir+"reference/files.md", "files", table)
 }

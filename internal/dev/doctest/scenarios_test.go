@@ -11,7 +11,7 @@ import (
 	"brownout/scenarios"
 )
 
-var yamlBlock = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```$")
+var yamlBlockPattern = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```$")
 
 // completeScenario adds the required fields that an excerpt of a scenario leaves out.
 func completeScenario(excerpt string) string {
@@ -37,14 +37,14 @@ func loadSweep(file string) error {
 	return err
 }
 
-func TestScenariosInPagesAreValid(t *testing.T) {
+func TestScenarioExamplesInTheDocsAreValid(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
-	for _, page := range append(findFiles(t, docs, ".md"), repo+"README.md") {
+	for _, page := range append(findFiles(t, docsDir, ".md"), repoRoot+"README.md") {
 		// This page's YAML blocks are CI workflows, which the tests of cmd/brownout run.
-		if page == docs+"automate/ci.md" {
+		if page == docsDir+"automate/ci.md" {
 			continue
 		}
-		for _, m := range yamlBlock.FindAllStringSubmatch(read(t, page), -1) {
+		for _, m := range yamlBlockPattern.FindAllStringSubmatch(readFile(t, page), -1) {
 			source := []byte(completeScenario(m[1]))
 			_, err := scenarios.Parse(source, "example")
 			if strings.Contains("\n"+m[1], "\nvary:") {
@@ -60,8 +60,8 @@ func TestScenariosInPagesAreValid(t *testing.T) {
 	}
 }
 
-func TestSweepFilesAreValid(t *testing.T) {
-	for _, file := range findFiles(t, docs+"sweep", ".yaml") {
+func TestParameterSweepExamplesInTheDocsAreValid(t *testing.T) {
+	for _, file := range findFiles(t, docsDir+"sweep", ".yaml") {
 		if filepath.Base(file) == "kubernetes.yaml" {
 			continue
 		}
