@@ -12,7 +12,7 @@ import (
 	"brownout/scenarios"
 )
 
-const repo = "../../.."
+const repoRoot = "../../.."
 
 // An example is one command on one scenario, and its expected verdict.
 type example struct {
@@ -31,8 +31,8 @@ const kvserver = "kvserver"
 var (
 	// These flags set time budgets that suffice to show that a command works on an example. They are too small to find
 	// a rare bug.
-	searchBudget = []string{"--for", "10s", "--jobs", "1", "--seed", "1", "--shrink", "0"}
-	whatifBudget = []string{"--for", "15s"}
+	searchBudgetFlags = []string{"--for", "10s", "--jobs", "1", "--seed", "1", "--shrink", "0"}
+	whatifBudgetFlags = []string{"--for", "15s"}
 )
 
 var examples = []example{
@@ -64,21 +64,21 @@ var examples = []example{
 	{file: "examples/postgresql/kv-async-commit.yaml", software: "postgresql", want: run.Violation, reason: run.WriteLost},
 	{file: "examples/postgresql/patroni.yaml", software: "patroni"},
 	{file: "examples/postgresql/pgbench.yaml", software: "postgresql"},
-	{file: "examples/postgresql/search.yaml", software: "postgresql", command: "crashtest", flags: searchBudget},
+	{file: "examples/postgresql/search.yaml", software: "postgresql", command: "crashtest", flags: searchBudgetFlags},
 	{file: "examples/postgresql/standby.yaml", software: "postgresql"},
 	{file: "examples/postgresql/txn.yaml", software: "postgresql"},
 
-	{file: "examples/redis/cluster-search.yaml", software: "redis", command: "hunt", flags: searchBudget},
+	{file: "examples/redis/cluster-search.yaml", software: "redis", command: "hunt", flags: searchBudgetFlags},
 	{file: "examples/redis/stream.yaml", software: "redis"},
 
-	{file: "examples/whatif/all-disks.yaml", software: "etcd", command: "whatif", flags: whatifBudget},
-	{file: "examples/whatif/client-link.yaml", software: "redis", command: "whatif", flags: whatifBudget},
-	{file: "examples/whatif/closed-disk.yaml", software: "redis", command: "whatif", flags: whatifBudget},
-	{file: "examples/whatif/closed-links.yaml", software: "etcd", command: "whatif", flags: whatifBudget},
-	{file: "examples/whatif/cpu.yaml", software: kvserver, command: "whatif", flags: whatifBudget},
-	{file: "examples/whatif/leader-disk.yaml", software: kvserver, command: "whatif", flags: whatifBudget},
-	{file: "examples/whatif/peer-links.yaml", software: "etcd", command: "whatif", flags: whatifBudget},
-	{file: "examples/whatif/quota.yaml", software: kvserver, command: "whatif", flags: whatifBudget},
+	{file: "examples/whatif/all-disks.yaml", software: "etcd", command: "whatif", flags: whatifBudgetFlags},
+	{file: "examples/whatif/client-link.yaml", software: "redis", command: "whatif", flags: whatifBudgetFlags},
+	{file: "examples/whatif/closed-disk.yaml", software: "redis", command: "whatif", flags: whatifBudgetFlags},
+	{file: "examples/whatif/closed-links.yaml", software: "etcd", command: "whatif", flags: whatifBudgetFlags},
+	{file: "examples/whatif/cpu.yaml", software: kvserver, command: "whatif", flags: whatifBudgetFlags},
+	{file: "examples/whatif/leader-disk.yaml", software: kvserver, command: "whatif", flags: whatifBudgetFlags},
+	{file: "examples/whatif/peer-links.yaml", software: "etcd", command: "whatif", flags: whatifBudgetFlags},
+	{file: "examples/whatif/quota.yaml", software: kvserver, command: "whatif", flags: whatifBudgetFlags},
 
 	{file: "sweep/depfast.yaml", software: "etcd", command: "sweep"},
 	{file: "sweep/leader-disk.yaml", software: kvserver, command: "sweep"},
@@ -134,8 +134,8 @@ func (e example) name() string {
 	return name
 }
 
-func TestEveryExampleFileIsInTheTable(t *testing.T) {
-	err := fs.WalkDir(os.DirFS(repo+"/docs"), ".", func(file string, _ fs.DirEntry, err error) error {
+func TestEveryExampleFileHasATestCase(t *testing.T) {
+	err := fs.WalkDir(os.DirFS(repoRoot+"/docs"), ".", func(file string, _ fs.DirEntry, err error) error {
 		isYAML := path.Ext(file) == ".yaml" || path.Ext(file) == ".yml"
 		hasRow := slices.ContainsFunc(examples, func(e example) bool { return e.file == file })
 		if isYAML && !hasRow && !slices.Contains(nonScenarioFiles, file) {
@@ -149,8 +149,8 @@ func TestEveryExampleFileIsInTheTable(t *testing.T) {
 }
 
 // An example whose software .ci/test-examples never installs would always be skipped.
-func TestEveryExampleHasItsSoftwareAndScenario(t *testing.T) {
-	script, err := os.ReadFile(repo + "/.ci/test-examples")
+func TestEveryExampleHasAScenarioAndSoftwareThatCIInstalls(t *testing.T) {
+	script, err := os.ReadFile(repoRoot + "/.ci/test-examples")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func TestEveryExampleHasItsSoftwareAndScenario(t *testing.T) {
 			if _, ok := scenarios.Get(e.file); !ok {
 				t.Errorf("there is no built-in scenario %s", e.file)
 			}
-		} else if _, err := os.Stat(repo + "/docs/" + e.file); err != nil {
+		} else if _, err := os.Stat(repoRoot + "/docs/" + e.file); err != nil {
 			t.Error(err)
 		}
 	}

@@ -16,12 +16,12 @@ import (
 
 // prepareExample copies an example's directory, and performs the steps that the manual asks of the user before the run.
 // It returns the scenario to pass to brownout.
-func prepare(t *testing.T, e example, b build) string {
+func prepareExample(t *testing.T, e example, b installation) string {
 	if e.isBuiltin() {
 		return e.file
 	}
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(repo, "docs", filepath.Dir(e.file)))); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(filepath.Join(repoRoot, "docs", filepath.Dir(e.file)))); err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, filepath.Base(e.file))
@@ -29,14 +29,14 @@ func prepare(t *testing.T, e example, b build) string {
 	case "examples/compose":
 		saveEtcdImage(t, b, dir)
 	case "examples/mystore":
-		buildStore(t, dir)
+		buildExampleStore(t, dir)
 	case "sweep":
 		return shrinkSweep(t, file)
 	}
 	return file
 }
 
-func buildStore(t *testing.T, dir string) {
+func buildExampleStore(t *testing.T, dir string) {
 	cmd := exec.CommandContext(t.Context(), "go", "build", "-o", "store", "store.go")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
@@ -47,7 +47,7 @@ func buildStore(t *testing.T, dir string) {
 
 // saveEtcdImage does the work of "docker save": it packs the installed etcd into an image with the name that
 // compose.yaml uses.
-func saveEtcdImage(t *testing.T, b build, dir string) {
+func saveEtcdImage(t *testing.T, b installation, dir string) {
 	binary := filepath.Join(b.dir, "etcd")
 	if b.source == builtFromSource {
 		binary += "-" + b.version

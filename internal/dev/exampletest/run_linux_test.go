@@ -28,16 +28,16 @@ const (
 )
 
 func TestExamples(t *testing.T) {
-	if os.Getenv(installedEnv) == "" {
+	if os.Getenv(installedListEnv) == "" {
 		t.Skip("installs packages and takes half an hour; run make test-examples")
 	}
 	needs.Host(t, needs.Root)
-	builds := readBuilds(t, os.Getenv(installedEnv))
+	builds := readInstallations(t, os.Getenv(installedListEnv))
 	summary := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	defer summary.Flush()
 	selected := 0
 	for _, source := range []string{debian, condaForge, builtFromSource} {
-		if !slices.ContainsFunc(builds, func(b build) bool { return b.source == source }) {
+		if !slices.ContainsFunc(builds, func(b installation) bool { return b.source == source }) {
 			t.Run(source, func(t *testing.T) {
 				selected++
 				t.Skipf("nothing from %s is installed", source)
@@ -45,7 +45,7 @@ func TestExamples(t *testing.T) {
 			continue
 		}
 		for _, e := range examples {
-			i := slices.IndexFunc(builds, func(b build) bool { return b.source == source && b.software == e.software })
+			i := slices.IndexFunc(builds, func(b installation) bool { return b.source == source && b.software == e.software })
 			if i < 0 && (source == builtFromSource || e.software == kvserver) {
 				continue // this source is not expected to provide this software
 			}
@@ -55,7 +55,7 @@ func TestExamples(t *testing.T) {
 				start := time.Now()
 				defer func() {
 					fmt.Fprintf(summary, "%s\t%s\t%s\t%s %s\t%.0f s\n",
-						status(t), source, e.name(), e.software, version, time.Since(start).Seconds())
+						testStatus(t), source, e.name(), e.software, version, time.Since(start).Seconds())
 				}()
 				if i < 0 {
 					t.Skipf("%s has no package of %s", source, e.software)
@@ -70,7 +70,7 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-func status(t *testing.T) string {
+func testStatus(t *testing.T) string {
 	switch {
 	case t.Failed():
 		return "FAIL"
@@ -80,21 +80,21 @@ func status(t *testing.T) string {
 	return "ok"
 }
 
-func runExample(t *testing.T, e example, b build) {
-	out := inRepo(t, "runs", "examples", b.source, e.name())
+func runExample(t *testing.T, e example, b installation) {
+	out := absRepoPath(t, "runs", "examples", b.source, e.name())
 	if err := os.RemoveAll(out); err != nil { // a sweep or search would resume from old output
 		t.Fatal(err)
 	}
 	command := cmp.Or(e.command, "run")
-	scenario := prepare(t, e, b)
+	scenario := prepareExample(t, e, b)
 	args := append([]string{command, scenario, "--out", out}, e.flags...)
 	if command == "sweep" {
 		args = append(args, "--busy-host")
-	} else if b.source == condaForge && isExec(t, scenario) {
+	} else if b.source == condaForge && hasExecTarget(t, scenario) {
 		args = append(args, setFlags("target.env.PATH="+b.dir)...) // the comments at the top of the examples advise this
 	}
 
-	output, code := brownout(t, b, args)
+	output, code := runBrownout(t, b, args)
 	if code == exitUnsupported {
 		t.Skipf("%s %s is not supported here: %s", b.software, b.version, output)
 	}
@@ -105,12 +105,12 @@ func runExample(t *testing.T, e example, b build) {
 	case "run":
 		checkRun(t, e, b, out, output)
 	case "crashtest", "hunt":
-		checkSearch(t, filepath.Join(out, command+".json"), output)
+		checkSearchReport(t, filepath.Join(out, command+".json"), output)
 	}
 }
 
 // checkSearchReport verifies that a crashtest or a hunt that found no bug has tested at least one case.
-func checkSearch(t *testing.T, reportFile, output string) {
+func checkSearchReport(t *testing.T, reportFile, output string) {
 	var report struct {
 		Points int `json:"points_tested"` // number of crash points that a crashtest tested
 		Plans  int `json:"plans"`         // number of random fault plans that a hunt tested
@@ -123,7 +123,7 @@ func checkSearch(t *testing.T, reportFile, output string) {
 	}
 }
 
-func checkRun(t *testing.T, e example, b build, out, output string) {
+func checkRun(t *testing.T, e example, b installation, out, output string) {
 	result, err := run.ReadResult(run.FS(out))
 	if err != nil {
 		t.Fatal(err)
@@ -142,15 +142,15 @@ func checkRun(t *testing.T, e example, b build, out, output string) {
 
 // absRepoPath returns the absolute path of a file in the repository, so that the commands which brownout prints work in
 // any directory.
-func inRepo(t *testing.T, elements ...string) string {
-	path, err := filepath.Abs(filepath.Join(repo, filepath.Join(elements...)))
+func absRepoPath(t *testing.T, elements ...string) string {
+	path, err := filepath.Abs(filepath.Join(repoRoot, filepath.Join(elements...)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return path
 }
 
-func isExec(t *testing.T, scenario string) bool {
+func hasExecTarget(t *testing.T, scenario string) bool {
 	s, _, err := scenarios.Load(scenario, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -159,10 +159,10 @@ func isExec(t *testing.T, scenario string) bool {
 }
 
 // runBrownout runs bin/brownout with the installed software b, and returns its stdout and stderr together.
-func brownout(t *testing.T, b build, args []string) (output string, code int) {
+func runBrownout(t *testing.T, b installation, args []string) (output string, code int) {
 	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, inRepo(t, "bin", "brownout"), args...)
+	cmd := exec.CommandContext(ctx, absRepoPath(t, "bin", "brownout"), args...)
 	cmd.Env = append(b.environ(), image.DirEnv+"="+t.TempDir())
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = cleanupTimeout
@@ -175,7 +175,7 @@ func brownout(t *testing.T, b build, args []string) (output string, code int) {
 
 // checkProgram verifies that the nodes ran the program from the installation b, and not Debian's program of the same
 // name.
-func checkProgram(t *testing.T, runDir string, b build, name string) {
+func checkProgram(t *testing.T, runDir string, b installation, name string) {
 	manifest, err := run.ReadManifest(run.FS(runDir))
 	if err != nil {
 		t.Fatal(err)

@@ -15,15 +15,15 @@ const (
 
 // installedListEnv is the environment variable that names the file in which .ci/test-examples lists what it installed,
 // one installation on each line.
-const installedEnv = "BROWNOUT_EXAMPLES"
+const installedListEnv = "BROWNOUT_EXAMPLES"
 
 // An installation is one version of some software, from one source.
-type build struct {
+type installation struct {
 	source, software, version string
 	dir                       string // directory that holds the programs
 }
 
-func readBuilds(t *testing.T, file string) (builds []build) {
+func readInstallations(t *testing.T, file string) (builds []installation) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -33,12 +33,12 @@ func readBuilds(t *testing.T, file string) (builds []build) {
 		if len(fields) != 4 {
 			t.Fatalf("%s: %q is not a source, software, version and directory with tabs between them", file, line)
 		}
-		builds = append(builds, build{source: fields[0], software: fields[1], version: fields[2], dir: fields[3]})
+		builds = append(builds, installation{source: fields[0], software: fields[1], version: fields[2], dir: fields[3]})
 	}
 	return builds
 }
 
 // environ returns an environment in which brownout finds this installation's programs before any others.
-func (b build) environ() []string {
+func (b installation) environ() []string {
 	return append(os.Environ(), "PATH="+b.dir+":/usr/sbin:/usr/bin:/sbin:/bin", "BROWNOUT_TARGETS="+b.dir)
 }
