@@ -43,7 +43,7 @@ func ProgramVersion(name, minVersion string) Need {
 		if err != nil {
 			return err.Error()
 		}
-		match := dottedVersion.FindStringSubmatch(string(out))
+		match := dottedVersionPattern.FindStringSubmatch(string(out))
 		if match == nil {
 			return fmt.Sprintf("%s --version printed no version: %.80q", name, out)
 		}
@@ -64,8 +64,8 @@ func AtLeast(program, version, minVersion string) error {
 	return nil
 }
 
-// dottedVersion matches a version that starts a word, which excludes the digits in a program's path.
-var dottedVersion = regexp.MustCompile(`(?:^|[\s=])v?(\d+(?:\.\d+)+)`)
+// dottedVersionPattern matches a version that starts a word, which excludes the digits in a program's path.
+var dottedVersionPattern = regexp.MustCompile(`(?:^|[\s=])v?(\d+(?:\.\d+)+)`)
 
 func versionNumbers(version string) []int {
 	var numbers []int
@@ -78,7 +78,7 @@ func versionNumbers(version string) []int {
 
 // checkTestName fails a test that needs a third-party program but whose name lacks [ExternalPrefix]. The result of
 // `make test` would otherwise depend on what the host has installed.
-func (n Need) checkName(tb testing.TB) {
+func (n Need) checkTestName(tb testing.TB) {
 	tb.Helper()
 	name := tb.Name()
 	if n.External && strings.HasPrefix(name, "Test") && !strings.HasPrefix(name, ExternalPrefix) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestThirdPartyProgramsRequireTheExternalPrefix(t *testing.T) {
+func TestOnlyTestsNamedExternalMayNeedThirdPartyPrograms(t *testing.T) {
 	t.Setenv("BROWNOUT_REQUIRE", "")
 	for _, tt := range []struct{ test, program, want string }{
 		{"TestRestart", "go", "ran"},
@@ -16,7 +16,7 @@ func TestThirdPartyProgramsRequireTheExternalPrefix(t *testing.T) {
 		{"TestExternalRestart/leader", "no-such-store", "skipped"},
 		{"BenchmarkRestart", "no-such-store", "skipped"},
 	} {
-		got := outcome(t, func(tb testing.TB) { Host(renamedTB{tb, tt.test}, Program(tt.program)) })
+		got := runAndRecordOutcome(t, func(tb testing.TB) { Host(renamedTB{tb, tt.test}, Program(tt.program)) })
 		if got != tt.want {
 			t.Errorf("%s needs %s: the test %s, want %s", tt.test, tt.program, got, tt.want)
 		}
@@ -31,7 +31,7 @@ type renamedTB struct {
 
 func (r renamedTB) Name() string { return r.name }
 
-func TestProgramVersionNamesAnUnsupportedVersion(t *testing.T) {
+func TestProgramVersionCheckReportsAVersionThatIsTooOld(t *testing.T) {
 	for _, tt := range []struct{ prints, minVersion, want string }{
 		{"Redis server v=7.0.15 sha=00000000:0", "7", ""},
 		{"v20.20.2", "20", ""},

@@ -13,17 +13,17 @@ type outcomeRecorder struct {
 	outcome string
 }
 
-func (r *outcomeRecorder) end(how string) {
+func (r *outcomeRecorder) finishWithOutcome(how string) {
 	r.outcome = how
 	runtime.Goexit()
 }
 
-func (r *outcomeRecorder) Skipf(string, ...any)  { r.end("skipped") }
-func (r *outcomeRecorder) Fatal(...any)          { r.end("failed") }
-func (r *outcomeRecorder) Fatalf(string, ...any) { r.end("failed") }
+func (r *outcomeRecorder) Skipf(string, ...any)  { r.finishWithOutcome("skipped") }
+func (r *outcomeRecorder) Fatal(...any)          { r.finishWithOutcome("failed") }
+func (r *outcomeRecorder) Fatalf(string, ...any) { r.finishWithOutcome("failed") }
 
 // runAndRecordOutcome runs test and returns "ran", "skipped" or "failed".
-func outcome(t *testing.T, test func(testing.TB)) string {
+func runAndRecordOutcome(t *testing.T, test func(testing.TB)) string {
 	r := &outcomeRecorder{TB: t, outcome: "ran"}
 	done := make(chan struct{})
 	go func() {
@@ -34,7 +34,7 @@ func outcome(t *testing.T, test func(testing.TB)) string {
 	return r.outcome
 }
 
-func TestOnlyAMissingCapabilitySkips(t *testing.T) {
+func TestMissingCapabilitySkipsATestButOtherErrorsFailIt(t *testing.T) {
 	missing, bug := fmt.Errorf("no netem: %w", errors.ErrUnsupported), errors.New("parse the kernel's answer")
 	for _, tt := range []struct {
 		err                 error
@@ -45,12 +45,12 @@ func TestOnlyAMissingCapabilitySkips(t *testing.T) {
 		{bug, "failed", "failed"},
 	} {
 		need := Need{Name: "netem", Probe: func() error { return tt.err }}
-		if got := outcome(t, func(tb testing.TB) { Supported(tb, tt.err) }); got != tt.optional {
+		if got := runAndRecordOutcome(t, func(tb testing.TB) { Supported(tb, tt.err) }); got != tt.optional {
 			t.Errorf("Supported(%v): the test %s, want %s", tt.err, got, tt.optional)
 		}
 		for require, want := range map[string]string{"root": tt.optional, "root,netem": tt.mandatory} {
 			t.Setenv("BROWNOUT_REQUIRE", require)
-			if got := outcome(t, func(tb testing.TB) { Host(tb, need) }); got != want {
+			if got := runAndRecordOutcome(t, func(tb testing.TB) { Host(tb, need) }); got != want {
 				t.Errorf("Host with %v and BROWNOUT_REQUIRE=%s: the test %s, want %s", tt.err, require, got, want)
 			}
 		}
