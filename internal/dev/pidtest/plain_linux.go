@@ -18,7 +18,7 @@ import (
 
 // A standaloneServer describes a server that runs without brownout. Its fields are shell commands, which run in the
 // server's directory and network namespace.
-type plainServer struct {
+type standaloneServer struct {
 	start, prepare string // prepare is repeated until it succeeds
 	lightLoad      string // a load far below the server's capacity
 	reads, writes  string // closed-loop loads of reads and of writes
@@ -30,22 +30,22 @@ type plainServer struct {
 }
 
 const (
-	postgresUser = "setpriv --reuid=65534 --regid=65534 --clear-groups "
-	pgbench      = "pgbench -h 127.0.0.1 -U bo -n -T 600 "
-	redisLoad    = "redis-benchmark -l -q -c 4 "
+	asPostgresUser = "setpriv --reuid=65534 --regid=65534 --clear-groups "
+	pgbench        = "pgbench -h 127.0.0.1 -U bo -n -T 600 "
+	redisBenchmark = "redis-benchmark -l -q -c 4 "
 )
 
-var plainServers = map[string]plainServer{
+var standaloneServers = map[string]standaloneServer{
 	"plain-redis": {
 		start:          "exec redis-server --save '' --appendonly yes --appendfsync always",
 		prepare:        "redis-cli setrange large 20000 x",
 		lightLoad:      "redis-cli -r -1 -i 0.01 set key value",
 		waitingClients: "redis-cli -r -1 blpop none 0.3 & redis-cli -r -1 blpop jobs 0 & redis-cli -r -1 -i 0.1 lpush jobs x",
-		reads:          redisLoad + "get key", writes: redisLoad + "set key value",
-		largeResponses: redisLoad + "get large", costlyRequests: redisLoad + "eval 'for i = 1, 300000 do end' 0",
+		reads:          redisBenchmark + "get key", writes: redisBenchmark + "set key value",
+		largeResponses: redisBenchmark + "get large", costlyRequests: redisBenchmark + "eval 'for i = 1, 300000 do end' 0",
 	},
 	"plain-postgres": {
-		start: "PATH=$(pg_config --bindir):$PATH; " + postgresUser + "initdb -N -U bo data && exec " + postgresUser +
+		start: "PATH=$(pg_config --bindir):$PATH; " + asPostgresUser + "initdb -N -U bo data && exec " + asPostgresUser +
 			"postgres -D data -k '' -c shared_buffers=8MB -c autovacuum=off",
 		prepare: "pgbench -h 127.0.0.1 -U bo -i -I dtGp -s 5 postgres && " +
 			"psql -h 127.0.0.1 -U bo -c checkpoint postgres",
@@ -64,7 +64,7 @@ const settleTime = 700 * time.Millisecond
 
 // scoreStandaloneServer scores the diagnosis of a server that is slowed down by cgroup and traffic-control limits, or
 // by its load. The cases alternate between --pid and --cgroup.
-func (t *scorer) scorePlainServer(ctx context.Context, s plainServer) (err error) {
+func (t *scorer) scoreStandaloneServer(ctx context.Context, s standaloneServer) (err error) {
 	host, err := cgroup.Discover()
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (t *scorer) scorePlainServer(ctx context.Context, s plainServer) (err error
 	if err := errors.Join(os.Chmod(t.dir, 0o777), syscall.Stat(t.dir, &dir)); err != nil {
 		return err
 	}
-	pid, err := t.start(server, "unshare --net", "ip link set lo mtu 1500 up; "+s.start)
+	pid, err := t.startInCgroup(server, "unshare --net", "ip link set lo mtu 1500 up; "+s.start)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (t *scorer) scorePlainServer(ctx context.Context, s plainServer) (err error
 		return exec.CommandContext(ctx, "sh", "-c", enter+` sh -c "$0"`, script).Run()
 	}
 	for tries := 0; ; tries++ {
-		if err := pause(ctx, settleTime); err != nil {
+		if err := sleepContext(ctx, settleTime); err != nil {
 			return err
 		}
 		theirs, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", pid))
@@ -146,10 +146,10 @@ func (t *scorer) scorePlainServer(ctx context.Context, s plainServer) (err error
 				return fmt.Errorf("%s: %w", c.name, err)
 			}
 		}
-		if _, err := t.start(others, enter, c.load); err != nil {
+		if _, err := t.startInCgroup(others, enter, c.load); err != nil {
 			return err
 		}
-		if err := pause(ctx, settleTime); err != nil {
+		if err := sleepContext(ctx, settleTime); err != nil {
 			return err
 		}
 		d, err := t.diagnose(ctx, [][]string{{"--pid", strconv.Itoa(pid)}, {"--cgroup", server.Name()}}[i%2]...)
@@ -158,7 +158,7 @@ func (t *scorer) scorePlainServer(ctx context.Context, s plainServer) (err error
 		}
 		_ = runInNamespace("tc qdisc del dev lo root") // fails harmlessly if no qdisc was added
 		if err := errors.Join(
-			t.score(c.name, c.culprit, "", d), others.Kill(), server.ClearCPUQuota(), server.ClearCPUs(),
+			t.scoreCase(c.name, c.culprit, "", d), others.Kill(), server.ClearCPUQuota(), server.ClearCPUs(),
 			server.SetCPUShares(1024), server.SetIOLimit(dir.Dev, cgroup.IOLimit{}),
 		); err != nil {
 			return err
@@ -169,7 +169,7 @@ func (t *scorer) scorePlainServer(ctx context.Context, s plainServer) (err error
 
 // startInCgroup runs a script in a cgroup. wrapper is a command prefix, such as unshare or nsenter, that sets the
 // script's namespaces.
-func (t *scorer) start(group *cgroup.Group, wrapper, script string) (pid int, err error) {
+func (t *scorer) startInCgroup(group *cgroup.Group, wrapper, script string) (pid int, err error) {
 	cmd := exec.Command("sh", "-c", "read _; exec "+wrapper+` sh -c "$0"`, script)
 	cmd.Dir = t.dir
 	release, err := cmd.StdinPipe()
@@ -186,7 +186,7 @@ func (t *scorer) start(group *cgroup.Group, wrapper, script string) (pid int, er
 	return cmd.Process.Pid, release.Close()
 }
 
-func pause(ctx context.Context, d time.Duration) error {
+func sleepContext(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()

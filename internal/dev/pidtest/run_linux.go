@@ -41,8 +41,8 @@ func Run(ctx context.Context, opt Options) (Score, error) {
 		if t.dir, err = os.MkdirTemp("/var/tmp", "bo-pidtest-"); err != nil { // not /tmp, which may be in memory
 			return t.Score, err
 		}
-		if server, ok := plainServers[t.suite]; ok {
-			err = t.scorePlainServer(ctx, server)
+		if server, ok := standaloneServers[t.suite]; ok {
+			err = t.scoreStandaloneServer(ctx, server)
 		} else {
 			err = t.scoreCluster(ctx)
 		}
@@ -57,7 +57,7 @@ func Run(ctx context.Context, opt Options) (Score, error) {
 func (t *scorer) randomBetween(low, high int) int { return low + t.rand.IntN(high-low+1) }
 
 // runBrownout runs a brownout command, and decodes its JSON output into result unless result is nil.
-func (t *scorer) brownout(ctx context.Context, result any, args ...string) error {
+func (t *scorer) runBrownout(ctx context.Context, result any, args ...string) error {
 	if result != nil {
 		args = append(args, "-o", "json")
 	}
@@ -75,7 +75,7 @@ func (t *scorer) brownout(ctx context.Context, result any, args ...string) error
 }
 
 func (t *scorer) diagnose(ctx context.Context, args ...string) (d run.Diagnosis, err error) {
-	err = t.brownout(ctx, &d, append([]string{"diagnose", "--for", t.For.String()}, args...)...)
+	err = t.runBrownout(ctx, &d, append([]string{"diagnose", "--for", t.For.String()}, args...)...)
 	if err == nil && d.Bottleneck == nil {
 		err = errors.New("the diagnosis has no bottleneck")
 	}
@@ -84,7 +84,7 @@ func (t *scorer) diagnose(ctx context.Context, args ...string) (d run.Diagnosis,
 
 // scoreCase counts and prints the outcome of one case. culprit is the true cause of slowness, or "" for a healthy
 // server. node is a substring of the name of the node that the diagnosis should blame.
-func (t *scorer) score(name, culprit, node string, d run.Diagnosis) error {
+func (t *scorer) scoreCase(name, culprit, node string, d run.Diagnosis) error {
 	b := d.Bottleneck
 	verdict := "right"
 	switch {
@@ -115,10 +115,10 @@ func (t *scorer) score(name, culprit, node string, d run.Diagnosis) error {
 // scoreCluster injects faults into the nodes of "brownout up", and scores a diagnosis that is given only their pids.
 func (t *scorer) scoreCluster(ctx context.Context) (err error) {
 	var info livecluster.Info
-	if err := t.brownout(ctx, &info, "up", "--target", t.suite, "--out", filepath.Join(t.dir, "up")); err != nil {
+	if err := t.runBrownout(ctx, &info, "up", "--target", t.suite, "--out", filepath.Join(t.dir, "up")); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, t.brownout(context.WithoutCancel(ctx), nil, "down", "-c", info.ID)) }()
+	defer func() { err = errors.Join(err, t.runBrownout(context.WithoutCancel(ctx), nil, "down", "-c", info.ID)) }()
 	args := []string{"--pid"}
 	names := map[string]string{}
 	leader := ""
@@ -152,7 +152,7 @@ func (t *scorer) scoreCluster(ctx context.Context) (err error) {
 		var fault string
 		if c.culprit != "" {
 			fault = fmt.Sprintf(c.fault, c.node, c.intensity)
-			if err := t.brownout(ctx, nil, strings.Fields("fault add -c "+info.ID+" "+fault)...); err != nil {
+			if err := t.runBrownout(ctx, nil, strings.Fields("fault add -c "+info.ID+" "+fault)...); err != nil {
 				return err
 			}
 		}
@@ -160,21 +160,21 @@ func (t *scorer) scoreCluster(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		verified, err := t.heal(ctx, info.ID)
+		verified, err := t.removeFaults(ctx, info.ID)
 		switch {
 		case err != nil:
 		case !verified:
 			t.Unverified++
 			fmt.Fprintf(t.Out, "-      %s: %s\n       not verified; %s\n", t.suite, fault, d.Text)
 		case fault == "":
-			err = t.score("no fault", "", "", d)
+			err = t.scoreCase("no fault", "", "", d)
 		default:
-			err = t.score(fault+" "+names[c.node], c.culprit, names[c.node], d)
+			err = t.scoreCase(fault+" "+names[c.node], c.culprit, names[c.node], d)
 		}
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(args[1:], exited) {
+		if slices.ContainsFunc(args[1:], hasExited) {
 			fmt.Fprintf(t.Out, "-      %s: a node exited, so the remaining cases are skipped\n", t.suite)
 			break
 		}
@@ -182,19 +182,19 @@ func (t *scorer) scoreCluster(ctx context.Context) (err error) {
 	return nil
 }
 
-func exited(pid string) bool {
+func hasExited(pid string) bool {
 	_, err := os.Stat("/proc/" + pid)
 	return err != nil
 }
 
 // removeFaults removes all faults of a cluster. It reports false if any fault was measured to have no effect.
-func (t *scorer) heal(ctx context.Context, cluster string) (verified bool, err error) {
+func (t *scorer) removeFaults(ctx context.Context, cluster string) (verified bool, err error) {
 	var faults []livecluster.FaultState
-	err = t.brownout(ctx, &faults, "fault", "ls", "-c", cluster)
+	err = t.runBrownout(ctx, &faults, "fault", "ls", "-c", cluster)
 	verified = true
 	for _, f := range faults {
 		verified = verified && f.Bit != string(run.BitNo)
-		err = errors.Join(err, t.brownout(ctx, nil, "fault", "rm", "-c", cluster, f.ID))
+		err = errors.Join(err, t.runBrownout(ctx, nil, "fault", "rm", "-c", cluster, f.ID))
 	}
 	return verified, err
 }
