@@ -16,18 +16,18 @@ import (
 
 const (
 	baselineCommit = "065ca440"
-	repository     = "../../.."
+	repoRoot       = "../../.."
 )
 
-var postgres = needs.File("/usr/lib/postgresql/15/bin/postgres")
+var needsPostgres = needs.File("/usr/lib/postgresql/15/bin/postgres")
 
 // A build is one of the two brownout binaries that are compared.
 type build struct{ name, path string }
 
 // prepareBuilds returns the two binaries to compare, and compiles them if necessary.
-func builds(b *testing.B) (baseline, current build) {
+func prepareBuilds(b *testing.B) (baseline, current build) {
 	b.Helper()
-	require(b, needs.Root)
+	requireOrSkip(b, needs.Root)
 	baseline = build{"baseline", os.Getenv("BROWNOUT_BASELINE")}
 	if baseline.path == "" {
 		baseline.path = buildBaseline(b)
@@ -35,28 +35,28 @@ func builds(b *testing.B) (baseline, current build) {
 	current = build{"current", os.Getenv("BROWNOUT")}
 	if current.path == "" {
 		current.path = filepath.Join(b.TempDir(), "brownout")
-		compile(b, repository, current.path)
+		compile(b, repoRoot, current.path)
 	}
 	return baseline, current
 }
 
 func buildBaseline(b *testing.B) string {
 	b.Helper()
-	binary, err := filepath.Abs(filepath.Join(repository, "bin", "brownout-"+baselineCommit))
+	binary, err := filepath.Abs(filepath.Join(repoRoot, "bin", "brownout-"+baselineCommit))
 	if err != nil {
 		b.Fatal(err)
 	}
 	if _, err := os.Stat(binary); err == nil {
 		return binary
 	}
-	require(b, needs.Need{Name: "history", Check: func() string {
+	requireOrSkip(b, needs.Need{Name: "history", Check: func() string {
 		if err := exec.Command("git", "cat-file", "-e", baselineCommit+"^{commit}").Run(); err != nil {
 			return "git does not find commit " + baselineCommit + "; in a shallow clone, run git fetch --unshallow"
 		}
 		return ""
 	}})
 	source := b.TempDir()
-	mustRun(b, repository, "git", "archive", "-o", filepath.Join(source, "source.tar"), baselineCommit)
+	mustRun(b, repoRoot, "git", "archive", "-o", filepath.Join(source, "source.tar"), baselineCommit)
 	mustRun(b, source, "tar", "-xf", "source.tar")
 	compile(b, source, binary)
 	return binary
@@ -78,7 +78,7 @@ func mustRun(b *testing.B, dir, program string, args ...string) {
 
 // requireOrSkip is like [needs.Host], but also prints why it skips. For a benchmark, go test prints the reason only
 // with -v.
-func require(b *testing.B, all ...needs.Need) {
+func requireOrSkip(b *testing.B, all ...needs.Need) {
 	b.Helper()
 	for _, n := range all {
 		if missing := n.Check(); missing != "" {
@@ -89,7 +89,7 @@ func require(b *testing.B, all ...needs.Need) {
 }
 
 // benchDuration returns the length of one search or load: BROWNOUT_BENCH_FOR if it is set, and otherwise fallback.
-func duration(b *testing.B, fallback time.Duration) time.Duration {
+func benchDuration(b *testing.B, fallback time.Duration) time.Duration {
 	b.Helper()
 	d, err := time.ParseDuration(cmp.Or(os.Getenv("BROWNOUT_BENCH_FOR"), fallback.String()))
 	if err != nil {
@@ -99,7 +99,7 @@ func duration(b *testing.B, fallback time.Duration) time.Duration {
 }
 
 // newOutputDir returns an unused path for --out.
-func (x build) newOut(b *testing.B) string {
+func (x build) newOutputDir(b *testing.B) string {
 	b.Helper()
 	parent := filepath.Join(cmp.Or(os.Getenv("BROWNOUT_BENCH_OUT"), b.TempDir()), b.Name())
 	if err := os.MkdirAll(parent, 0o755); err != nil {
@@ -109,11 +109,11 @@ func (x build) newOut(b *testing.B) string {
 }
 
 // A processTimes is the wall and CPU time of a process, including the descendants that it waited for.
-type cost struct{ wall, cpu time.Duration }
+type processTimes struct{ wall, cpu time.Duration }
 
 // runAndReadReport runs a brownout command and decodes a file of its output directory into report. It ignores the exit
 // code, which is also nonzero for findings and inconclusive runs.
-func (x build) invoke(b *testing.B, args []string, out, file string, report any) cost {
+func (x build) runAndReadReport(b *testing.B, args []string, out, file string, report any) processTimes {
 	b.Helper()
 	cmd := exec.CommandContext(b.Context(), x.path, args...)
 	cmd.Args = append(cmd.Args, "--out", out)
@@ -125,7 +125,7 @@ func (x build) invoke(b *testing.B, args []string, out, file string, report any)
 	if err := cmp.Or(err, json.Unmarshal(stored, report), os.WriteFile(out+".log", text, 0o644)); err != nil {
 		b.Fatalf("%v (%v): %v\n%s", cmd, exit, err, text)
 	}
-	return cost{wall, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
+	return processTimes{wall, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
 }
 
 // reportComparison reports a metric of both builds, and current ÷ baseline as the metric named ratio.

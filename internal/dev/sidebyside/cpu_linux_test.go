@@ -13,20 +13,20 @@ import (
 // records it. The metric process-ratio does not depend on that accounting: it covers the whole command, including the
 // nodes.
 func BenchmarkTestbedCPU(b *testing.B) {
-	baseline, current := builds(b)
-	load := "timeline.baseline=" + duration(b, 10*time.Second).String()
+	baseline, current := prepareBuilds(b)
+	load := "timeline.baseline=" + benchDuration(b, 10*time.Second).String()
 	for _, tt := range []struct {
 		name  string
 		needs []needs.Need
 	}{
 		{"kvserver_100", nil},
-		{"sysbench_100", []needs.Need{postgres, needs.Program("sysbench")}},
+		{"sysbench_100", []needs.Need{needsPostgres, needs.Program("sysbench")}},
 		{"kvserver_3000", nil},
 		{"kvserver_100_slowfs", nil},
 		{"kvserver_3000_slowfs", nil},
 	} {
 		b.Run(tt.name, func(b *testing.B) {
-			require(b, tt.needs...)
+			requireOrSkip(b, tt.needs...)
 			file, slowfs := strings.CutSuffix(tt.name, "_slowfs") // the baseline build uses slowfs by default
 			args := []string{"run", "testdata/" + file + ".yaml", "--set", load}
 			if slowfs {
@@ -34,8 +34,8 @@ func BenchmarkTestbedCPU(b *testing.B) {
 			}
 			cpus := func(o run.Overhead) float64 { return float64(o.Testbed) / float64(o.For) }
 			for b.Loop() {
-				was, wasCost := baseline.overhead(b, args)
-				now, nowCost := current.overhead(b, args)
+				was, wasCost := baseline.measureOverhead(b, args)
+				now, nowCost := current.measureOverhead(b, args)
 				reportComparison(b, "cpus", "ratio", cpus(was), cpus(now))
 				reportComparison(b, "process-cpu-s", "process-ratio", wasCost.cpu.Seconds(), nowCost.cpu.Seconds())
 				b.ReportMetric(was.Ratio, "baseline-testbed/nodes")
@@ -45,13 +45,13 @@ func BenchmarkTestbedCPU(b *testing.B) {
 	}
 }
 
-func (x build) overhead(b *testing.B, args []string) (run.Overhead, cost) {
+func (x build) measureOverhead(b *testing.B, args []string) (run.Overhead, processTimes) {
 	b.Helper()
 	var result struct {
 		Why      string
 		Overhead run.Overhead
 	}
-	c := x.invoke(b, args, x.newOut(b), run.ResultFile, &result)
+	c := x.runAndReadReport(b, args, x.newOutputDir(b), run.ResultFile, &result)
 	if result.Overhead.Ratio == 0 {
 		b.Fatalf("the %s build recorded no overhead: %s", x.name, result.Why)
 	}

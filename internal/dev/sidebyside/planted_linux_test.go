@@ -22,20 +22,20 @@ func BenchmarkPlantedBugs(b *testing.B) {
 		fmt.Println("skipped BenchmarkPlantedBugs: takes an hour or more; run make bench BENCH=PlantedBugs")
 		b.SkipNow()
 	}
-	baseline, current := builds(b)
+	baseline, current := prepareBuilds(b)
 	for _, tt := range []struct {
 		command, seed string
 		limit         time.Duration
 		bugs          []string
 	}{
-		{"crashtest", "1", duration(b, time.Minute), crashBugs},
-		{"hunt", "77", duration(b, 5*time.Minute), kvserver.Bugs},
+		{"crashtest", "1", benchDuration(b, time.Minute), crashBugs},
+		{"hunt", "77", benchDuration(b, 5*time.Minute), kvserver.Bugs},
 	} {
 		total := map[string]int{}
 		for _, bug := range tt.bugs {
 			b.Run(tt.command+"/"+bug, func(b *testing.B) {
 				found := func(x build) int {
-					s := x.search(b, tt.limit, tt.command, "--seed", tt.seed,
+					s := x.runSearch(b, tt.limit, tt.command, "--seed", tt.seed,
 						"--set", "target.config.bug="+bug, "--set", "target.config.allow_bugs=true")
 					n := min(len(s.Found), 1)
 					total[x.name+"-found"] += n
@@ -57,7 +57,7 @@ func BenchmarkPlantedBugs(b *testing.B) {
 		})
 		b.Run(tt.command+"/correct", func(b *testing.B) {
 			for b.Loop() {
-				s := current.search(b, tt.limit, tt.command, "--seed", tt.seed, "--collect")
+				s := current.runSearch(b, tt.limit, tt.command, "--seed", tt.seed, "--collect")
 				for _, f := range append(s.Found, s.Stuck...) {
 					b.Log(f.Why)
 				}
@@ -66,7 +66,7 @@ func BenchmarkPlantedBugs(b *testing.B) {
 					b.Fatal("the search judged no plan and no crash point")
 				}
 				b.ReportMetric(float64(trials), "trials")
-				s.reportTrials(b, trials, "trial")
+				s.reportCostPerTrial(b, trials, "trial")
 			}
 			b.ReportMetric(0, "ns/op")
 		})

@@ -12,7 +12,7 @@ import (
 
 // A searchReport has the fields of crashtest.json and hunt.json that the benchmarks use.
 type searchReport struct {
-	cost
+	processTimes
 
 	Took     time.Duration `json:"took_ns"`
 	Plans    int           `json:"plans"`
@@ -30,18 +30,18 @@ type searchReport struct {
 
 // runSearch runs the crashtest or hunt command for the given time; a limit of 0 selects the command's default. It
 // resumes a search that gives up early, as the baseline build does while it learns a store's recovery time.
-func (x build) search(b *testing.B, limit time.Duration, args ...string) (s searchReport) {
+func (x build) runSearch(b *testing.B, limit time.Duration, args ...string) (s searchReport) {
 	b.Helper()
 	const attempts = 3
-	out := x.newOut(b)
+	out := x.newOutputDir(b)
 	for range attempts {
 		all := slices.Concat(args, []string{"--shrink", "0"})
 		if limit > 0 {
 			all = append(all, "--for", (limit - s.wall).Round(time.Second).String())
 		}
 		s.Stopped = ""
-		c := x.invoke(b, all, out, args[0]+".json", &s)
-		s.cost = cost{s.wall + c.wall, s.cpu + c.cpu}
+		c := x.runAndReadReport(b, all, out, args[0]+".json", &s)
+		s.processTimes = processTimes{s.wall + c.wall, s.cpu + c.cpu}
 		if s.Stopped != "" {
 			b.Logf("the %s build stopped after %v: %s", x.name, s.wall.Round(time.Second), s.Stopped)
 		}
@@ -54,7 +54,7 @@ func (x build) search(b *testing.B, limit time.Duration, args ...string) (s sear
 
 // reportCostPerTrial reports a search's time per tested crash point or fault plan. unit is "point", "plan" or "trial",
 // for the names of the metrics. Runs overlap, so the times of the search's stages add up to more than the wall time.
-func (s searchReport) reportTrials(b *testing.B, trials int, unit string) {
+func (s searchReport) reportCostPerTrial(b *testing.B, trials int, unit string) {
 	b.ReportMetric(s.wall.Seconds(), "wall-s")
 	b.ReportMetric(float64(len(s.Found)+len(s.Stuck)), "findings")
 	if trials == 0 {
@@ -73,17 +73,17 @@ func perMinute(n int, d time.Duration) float64 { return float64(n) / d.Minutes()
 // recording run and the reproduction of its findings. The metric executed-ratio excludes the points that were skipped
 // for an identical disk state, and search-ratio excludes the time spent on reproductions.
 func BenchmarkCrashPoints(b *testing.B) {
-	baseline, current := builds(b)
-	limit := duration(b, 70*time.Second)
+	baseline, current := prepareBuilds(b)
+	limit := benchDuration(b, 70*time.Second)
 	measure := func(b *testing.B, target ...string) {
 		args := slices.Concat([]string{"crashtest", "--collect", "--seed", "1"}, target)
 		for b.Loop() {
-			was := baseline.search(b, limit, args...)
-			now := current.search(b, limit, args...)
+			was := baseline.runSearch(b, limit, args...)
+			now := current.runSearch(b, limit, args...)
 			// A search with time to spare tests crash points again. If those repeats exceed 10 %, time one complete
 			// search instead.
 			if repeats := now.Tested - now.Coverage.Tried; repeats > now.Coverage.Tried/10 {
-				now = current.search(b, 0, args...)
+				now = current.runSearch(b, 0, args...)
 			}
 			// Cap the baseline build's time at the limit. A control run can overrun the limit by a minute, but a long
 			// search pays for that only once.
@@ -96,17 +96,17 @@ func BenchmarkCrashPoints(b *testing.B) {
 			}
 			b.ReportMetric(float64(c.Tried), "points-tried")
 			b.ReportMetric(float64(c.Points), "points-known")
-			now.reportTrials(b, c.Tried-c.Identical, "point")
+			now.reportCostPerTrial(b, c.Tried-c.Identical, "point")
 		}
 	}
 	b.Run("postgresql", func(b *testing.B) {
-		require(b, postgres, needs.Program("python3"))
+		requireOrSkip(b, needsPostgres, needs.Program("python3"))
 		dir := b.TempDir()
-		mustRun(b, ".", "cp", "testdata/postgresql.yaml", repository+"/docs/examples/postgresql/client.py", dir)
+		mustRun(b, ".", "cp", "testdata/postgresql.yaml", repoRoot+"/docs/examples/postgresql/client.py", dir)
 		measure(b, filepath.Join(dir, "postgresql.yaml"))
 	})
 	b.Run("redis", func(b *testing.B) {
-		require(b, needs.Program("redis-server"))
+		requireOrSkip(b, needs.Program("redis-server"))
 		measure(b, "--target", "redis", "--nodes", "1", "--set", "target.config.appendfsync=always")
 	})
 	b.Run("etcd", func(b *testing.B) { measure(b, etcdFlags(b, current)...) })
@@ -115,17 +115,17 @@ func BenchmarkCrashPoints(b *testing.B) {
 // BenchmarkHuntPlans compares how many random fault plans the hunt command tests on three etcd nodes in a minute of
 // wall time.
 func BenchmarkHuntPlans(b *testing.B) {
-	baseline, current := builds(b)
-	limit := duration(b, time.Minute)
+	baseline, current := prepareBuilds(b)
+	limit := benchDuration(b, time.Minute)
 	args := append([]string{"hunt", "--collect", "--seed", "1"}, etcdFlags(b, current)...)
 	for b.Loop() {
-		was := baseline.search(b, limit, args...)
-		now := current.search(b, limit, args...)
+		was := baseline.runSearch(b, limit, args...)
+		now := current.runSearch(b, limit, args...)
 		reportComparison(b, "plans/min", "ratio", perMinute(was.Plans, was.wall), perMinute(now.Plans, now.wall))
 		if was.Plans > 0 {
 			b.ReportMetric(perMinute(now.Plans, now.Took)/perMinute(was.Plans, was.Took), "search-ratio")
 		}
-		now.reportTrials(b, now.Plans, "plan")
+		now.reportCostPerTrial(b, now.Plans, "plan")
 	}
 }
 
