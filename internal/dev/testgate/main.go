@@ -41,12 +41,12 @@ func main() {
 	case *stores:
 		selected = storesSuite
 	}
-	packages, err := listTested(flag.Args())
+	packages, err := listTestedPackages(flag.Args())
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "testgate:", err)
 		os.Exit(exitFailed)
 	}
-	os.Exit(exitCode(goTest(os.Stdout, flags, schedule(packages, selected))))
+	os.Exit(exitCode(runGoTests(os.Stdout, flags, scheduleTests(packages, selected))))
 }
 
 func goCommand(args []string) *exec.Cmd {
@@ -56,7 +56,7 @@ func goCommand(args []string) *exec.Cmd {
 }
 
 // runGoTests runs the go command once for each of the calls, in order, and summarizes all their output.
-func goTest(out io.Writer, flags []string, calls []goTestCall) (summary, error) {
+func runGoTests(out io.Writer, flags []string, calls []goTestCall) (summary, error) {
 	stream, w := io.Pipe()
 	defer stream.Close()
 	var failed atomic.Bool
@@ -71,7 +71,7 @@ func goTest(out io.Writer, flags []string, calls []goTestCall) (summary, error) 
 		}
 	}()
 	sum, err := summarize(stream, out)
-	sum.broken = sum.broken || failed.Load()
+	sum.failedOutsideTests = sum.failedOutsideTests || failed.Load()
 	return sum, err
 }
 
@@ -81,7 +81,7 @@ func exitCode(sum summary, err error) int {
 		fmt.Fprintln(os.Stderr, "testgate:", err)
 		return exitFailed
 	}
-	if sum.broken || len(sum.failures) > 0 || sum.passed == 0 {
+	if sum.failedOutsideTests || len(sum.failures) > 0 || sum.passed == 0 {
 		return exitFailed
 	}
 	return exitPassed

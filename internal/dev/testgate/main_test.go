@@ -8,7 +8,7 @@ import (
 )
 
 // The go command of this test fails only in its first call, as a flaky test would.
-func TestOneFailedGoTestCallFailsTheRun(t *testing.T) {
+func TestRunFailsIfAnyGoTestInvocationFails(t *testing.T) {
 	const script = `#!/bin/sh
 echo '{"Action":"pass","Package":"p","Test":"TestA"}'
 echo "$1" >>"$0.calls"
@@ -19,7 +19,7 @@ echo "$1" >>"$0.calls"
 		t.Fatal(err)
 	}
 	t.Setenv("GO", fake)
-	if got := exitCode(goTest(io.Discard, nil, []goTestCall{{"a"}, {"b"}})); got != exitFailed {
+	if got := exitCode(runGoTests(io.Discard, nil, []goTestCall{{"a"}, {"b"}})); got != exitFailed {
 		t.Errorf("exit code %d, want %d", got, exitFailed)
 	}
 	if calls, err := os.ReadFile(fake + ".calls"); string(calls) != "a\nb\n" {

@@ -21,10 +21,10 @@ type testedPackage struct {
 }
 
 // concurrencyPattern matches Go source that starts goroutines, or uses mutexes or atomics.
-var concurrency = regexp.MustCompile(`(?m)^\s*go \w|\.Go\(|sync\.(RW)?Mutex|"sync/atomic"`)
+var concurrencyPattern = regexp.MustCompile(`(?m)^\s*go \w|\.Go\(|sync\.(RW)?Mutex|"sync/atomic"`)
 
 // listTestedPackages returns the packages that match the patterns and have tests.
-func listTested(patterns []string) ([]testedPackage, error) {
+func listTestedPackages(patterns []string) ([]testedPackage, error) {
 	list := []string{"list", "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles"}
 	out, err := goCommand(append(list, patterns...)).Output()
 	if err != nil {
@@ -53,7 +53,7 @@ func listTested(patterns []string) ([]testedPackage, error) {
 		}
 		tested = append(tested, testedPackage{
 			path:         p.ImportPath,
-			concurrent:   concurrency.Match(source),
+			concurrent:   concurrencyPattern.Match(source),
 			hasExternal:  bytes.Contains(tests, []byte("\nfunc "+needs.ExternalPrefix)),
 			hasExclusive: bytes.Contains(tests, []byte("\nfunc "+needs.ExclusivePrefix)),
 		})

@@ -31,7 +31,7 @@ const probesPackage = "brownout/faults"
 
 // scheduleTests returns the `go test` calls that together run each test of a suite once, in the order in which to make
 // them.
-func schedule(packages []testedPackage, s suite) []goTestCall {
+func scheduleTests(packages []testedPackage, s suite) []goTestCall {
 	// Top-level packages have the longest tests, so they start first.
 	packages = slices.SortedStableFunc(slices.Values(packages), func(a, b testedPackage) int {
 		return strings.Count(a.path, "/") - strings.Count(b.path, "/")

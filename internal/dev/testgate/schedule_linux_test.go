@@ -7,14 +7,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestSchedule(t *testing.T) {
+func TestScheduleGroupsPackagesIntoGoTestInvocations(t *testing.T) {
 	const (
 		seed, etcd, faults = "brownout/internal/seed", "brownout/internal/target/etcd", "brownout/faults"
 		untested           = "brownout/internal/run/runtest"
 		command            = "brownout/cmd/brownout"
 		special            = "^TestExternal|^TestExclusive"
 	)
-	all, err := listTested([]string{faults, seed, etcd, command, untested})
+	all, err := listTestedPackages([]string{faults, seed, etcd, command, untested})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestSchedule(t *testing.T) {
 			{"-race", "-short", "-skip", "^TestExternal", etcd},
 		}},
 	} {
-		if diff := cmp.Diff(tt.want, schedule(tt.packages, tt.suite)); diff != "" {
+		if diff := cmp.Diff(tt.want, scheduleTests(tt.packages, tt.suite)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", tt.name, diff)
 		}
 	}

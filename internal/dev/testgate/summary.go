@@ -19,15 +19,15 @@ type testEvent struct {
 }
 
 // slowTestSeconds is the duration from which a test is listed as slow, since the test suite has a time budget.
-const slowSeconds = 8
+const slowTestSeconds = 8
 
 type testKey struct{ pkg, test string }
 
 // A summary holds the totals of a `go test -json` stream.
 type summary struct {
-	passed, skipped int
-	failures        []string // package and name of each failed test
-	broken          bool     // a package, a build or the go command itself failed
+	passed, skipped    int
+	failures           []string // package and name of each failed test
+	failedOutsideTests bool     // a package, a build or the go command itself failed
 }
 
 // summarize reads a `go test -json` stream. It prints the full output of each failure, a line per package, and every
@@ -41,7 +41,7 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 		var e testEvent
 		if err := json.Unmarshal(sc.Bytes(), &e); err != nil {
 			fmt.Fprintln(out, sc.Text()) // a build error, or a message of the go command
-			sum.broken = true
+			sum.failedOutsideTests = true
 			continue
 		}
 		k := testKey{e.Package, e.Test}
@@ -58,7 +58,7 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 			if e.Test != "" {
 				sum.failures = append(sum.failures, e.Package+" "+e.Test)
 			} else {
-				sum.broken = true
+				sum.failedOutsideTests = true
 				for other, lines := range output { // print the output of tests that never finished
 					if other.pkg == e.Package {
 						fmt.Fprint(out, strings.Join(lines, ""))
@@ -70,7 +70,7 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 		case "pass":
 			if e.Test != "" {
 				sum.passed++
-				if e.Elapsed >= slowSeconds && !strings.Contains(e.Test, "/") {
+				if e.Elapsed >= slowTestSeconds && !strings.Contains(e.Test, "/") {
 					fmt.Fprintf(out, "slow\t%s %s\t%.1fs\n", e.Package, e.Test, e.Elapsed)
 				}
 			} else {

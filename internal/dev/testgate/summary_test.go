@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	failingSubtest = `{"Action":"run","Package":"p","Test":"TestA"}
+	failingSubtestEvents = `{"Action":"run","Package":"p","Test":"TestA"}
 {"Action":"run","Package":"p","Test":"TestA/a+b"}
 {"Action":"output","Package":"p","Test":"TestA/a+b","Output":"    a_test.go:1: 3, want 2\n"}
 {"Action":"fail","Package":"p","Test":"TestA/a+b"}
@@ -14,12 +14,12 @@ const (
 {"Action":"pass","Package":"p","Test":"TestA/c"}
 {"Action":"fail","Package":"p","Test":"TestA"}
 `
-	packageFails = `{"Action":"output","Package":"p","Output":"FAIL\n"}
+	failingPackageEvents = `{"Action":"output","Package":"p","Output":"FAIL\n"}
 {"Action":"fail","Package":"p"}
 `
 )
 
-func TestExitCode(t *testing.T) {
+func TestExitCodeIsZeroOnlyIfTestsRanAndNoneFailed(t *testing.T) {
 	const (
 		passes = `{"Action":"pass","Package":"p","Test":"TestA"}` + "\n"
 		skips  = `{"Action":"skip","Package":"p","Test":"TestB"}` + "\n"
@@ -33,10 +33,10 @@ func TestExitCode(t *testing.T) {
 	}{
 		{"a pass and a skip", passes + skips, exitPassed, "SKIPPED 1"},
 		{"only skips", skips, exitFailed, "0 passed"},
-		{"a failure", failingSubtest + packageFails, exitFailed, "3, want 2"},
-		{"a failure that passes later", failingSubtest + passes, exitFailed, "FAILED ===\np TestA/a+b"},
-		{"a test that never ends", passes + hangs + packageFails, exitFailed, "timed out"},
-		{"a build error", passes + typo + packageFails, exitFailed, "undefined: x"},
+		{"a failure", failingSubtestEvents + failingPackageEvents, exitFailed, "3, want 2"},
+		{"a failure that passes later", failingSubtestEvents + passes, exitFailed, "FAILED ===\np TestA/a+b"},
+		{"a test that never ends", passes + hangs + failingPackageEvents, exitFailed, "timed out"},
+		{"a build error", passes + typo + failingPackageEvents, exitFailed, "undefined: x"},
 		{"an error of go", passes + "go: no module\n", exitFailed, "no module"},
 	} {
 		var out strings.Builder
