@@ -41,9 +41,9 @@ func newGuest(t *testing.T) guest {
 	if err := os.CopyFS(g.dir, os.DirFS("testdata")); err != nil {
 		t.Fatal(err)
 	}
-	before := g.mustRun(listResources)
+	before := g.mustRun(listResourcesCommand)
 	t.Cleanup(func() {
-		if diff := cmp.Diff(before, g.mustRun(listResources)); diff != "" {
+		if diff := cmp.Diff(before, g.mustRun(listResourcesCommand)); diff != "" {
 			t.Errorf("left behind (-before +after):\n%s", diff)
 		}
 		g.checkOwners()
@@ -55,7 +55,7 @@ func newGuest(t *testing.T) guest {
 // device-mapper and attached loop devices, links, AppArmor namespaces, temporary files, and the processes that have
 // BROWNOUT_RUN set or another PID namespace. It first waits for udev, which may hold a device open for a moment after a
 // run.
-const listResources = `sudo sh -c '
+const listResourcesCommand = `sudo sh -c '
 	udevadm settle
 	find /sys/fs/cgroup -mindepth 1 -maxdepth 1 -type d ! -name "*.slice" ! -name "*.scope" ! -name "*.mount"
 	cat /proc/1/mounts
@@ -115,8 +115,8 @@ func (g guest) checkOwners() {
 	}
 }
 
-// result reads the result of the run in the directory "out".
-func (g guest) result() run.Result {
+// readResult reads the result of the run in the directory "out".
+func (g guest) readResult() run.Result {
 	g.t.Helper()
 	r, err := run.ReadResult(os.DirFS(filepath.Join(g.dir, "out")))
 	if err != nil {
@@ -131,7 +131,7 @@ func (g guest) result() run.Result {
 func (g guest) mustPass(command string, providers ...string) {
 	g.t.Helper()
 	_, code := g.run(command)
-	r := g.result()
+	r := g.readResult()
 	if code != 0 || r.Verdict != run.Pass {
 		g.t.Errorf("exit code %d, verdict %s (%s): %s", code, r.Verdict, r.Reason, r.Why)
 	}
@@ -154,16 +154,16 @@ func (g guest) mustPass(command string, providers ...string) {
 	}
 }
 
-// runScenario is the start of a command that runs a scenario. Sampling stacks is slow under emulation.
-const runScenario = "sudo ~/brownout run --no-stacks --out out "
+// runScenarioPrefix is the start of a command that runs a scenario. Sampling stacks is slow under emulation.
+const runScenarioPrefix = "sudo ~/brownout run --no-stacks --out out "
 
-// inContainer is the start of a command that runs in a container.
-const inContainer = "sudo sh container.sh "
+// inContainerPrefix is the start of a command that runs in a container.
+const inContainerPrefix = "sudo sh container.sh "
 
 // unloadModulesCommand unloads the kernel modules that brownout uses, so that the kernel has to load them on demand.
 // Some modules are built in. The device nodes that trigger the loading disappear with their modules, so the command
 // creates them again, as a boot does.
-const unloadModules = `sudo sh -c '
+const unloadModulesCommand = `sudo sh -c '
 	modprobe -qra dm_delay dm_flakey dm_mod loop fuse tun sch_netem tcp_diag udp_diag overlay veth bridge 2>/dev/null
 	systemd-tmpfiles --create --boot /run/tmpfiles.d/static-nodes.conf
 	! grep -E "^(dm_mod|loop|fuse|tun|sch_netem) " /proc/modules'`
@@ -174,18 +174,18 @@ func TestGuestScenarios(t *testing.T) {
 		name, command string
 		providers     []string
 	}{
-		{"readme", runScenario + "readme.yaml", []string{"wire"}},
-		{"netem", runScenario + "netem.yaml", []string{"netem"}},
-		{"cpu-quota", runScenario + "cpu-quota.yaml", []string{"cgroup2"}},
-		{"dm-delay", runScenario + "dm-delay.yaml", []string{"dm-delay"}},
-		{"exec", runScenario + "exec.yaml", []string{"signal"}},
-		{"compose", "sh images.sh; " + runScenario + "compose.yaml", []string{"fuse"}},
+		{"readme", runScenarioPrefix + "readme.yaml", []string{"wire"}},
+		{"netem", runScenarioPrefix + "netem.yaml", []string{"netem"}},
+		{"cpu-quota", runScenarioPrefix + "cpu-quota.yaml", []string{"cgroup2"}},
+		{"dm-delay", runScenarioPrefix + "dm-delay.yaml", []string{"dm-delay"}},
+		{"exec", runScenarioPrefix + "exec.yaml", []string{"signal"}},
+		{"compose", "sh images.sh; " + runScenarioPrefix + "compose.yaml", []string{"fuse"}},
 		{"io-limit", "sudo ~/brownout run --out out io-limit.yaml", []string{"io.max"}},
-		{"container", inContainer + "~/brownout run --no-stacks --out out container.yaml", []string{"fuse", "cgroup2"}},
+		{"container", inContainerPrefix + "~/brownout run --no-stacks --out out container.yaml", []string{"fuse", "cgroup2"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			g := newGuest(t)
-			g.mustRun(unloadModules)
+			g.mustRun(unloadModulesCommand)
 			g.mustPass(tt.command, tt.providers...)
 		})
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // confineWithAppArmor loads an AppArmor profile that denies a program all files but its libraries, until the test ends.
-func (g guest) confine(program string) {
+func (g guest) confineWithAppArmor(program string) {
 	g.t.Helper()
 	g.mustRun(fmt.Sprintf(`printf 'profile vmtest %%s {\n /usr/** rm,\n}\n' $(realpath %s) >profile`, program))
 	g.applyUntilCleanup("sudo apparmor_parser -r profile", "sudo apparmor_parser -R profile 2>/dev/null || true")
@@ -31,7 +31,7 @@ func (g guest) setSysctl(setting string) {
 func (g guest) mustBlamePolicy(command, policy string) {
 	g.t.Helper()
 	_, code := g.run(command)
-	r := g.result()
+	r := g.readResult()
 	if code != run.Inconclusive.ExitCode() || r.Reason != run.HostPolicy || !strings.Contains(r.Why, policy) {
 		g.t.Errorf("exit code %d, verdict %s (%s), want one that names %q: %s", code, r.Verdict, r.Reason,
 			policy, r.Why)
@@ -39,7 +39,7 @@ func (g guest) mustBlamePolicy(command, policy string) {
 	g.mustRun("rm -r out")
 }
 
-func TestGuestAppArmor(t *testing.T) {
+func TestGuestRunsWorkUnderAppArmor(t *testing.T) {
 	needs.Host(t, inGuest)
 	t.Run("doctor", func(t *testing.T) {
 		if out := newGuest(t).mustRun("sudo ~/brownout doctor --measure=false"); !strings.Contains(out, "AppArmor") {
@@ -49,32 +49,32 @@ func TestGuestAppArmor(t *testing.T) {
 	t.Run("compose", func(t *testing.T) {
 		g := newGuest(t)
 		g.mustRun("sh images.sh")
-		g.confine("/usr/bin/redis-server")
-		g.mustPass(runScenario+"compose.yaml", "fuse")
+		g.confineWithAppArmor("/usr/bin/redis-server")
+		g.mustPass(runScenarioPrefix+"compose.yaml", "fuse")
 	})
 	t.Run("exec in a container", func(t *testing.T) {
 		g := newGuest(t)
-		g.confine("/usr/bin/redis-server")
-		g.mustPass(inContainer+"~/brownout run --no-stacks --out out exec.yaml", "signal")
+		g.confineWithAppArmor("/usr/bin/redis-server")
+		g.mustPass(inContainerPrefix+"~/brownout run --no-stacks --out out exec.yaml", "signal")
 	})
 	t.Run("no namespace", func(t *testing.T) {
 		g := newGuest(t)
-		g.confine("/usr/bin/redis-server")
+		g.confineWithAppArmor("/usr/bin/redis-server")
 		const command = "sudo setpriv --bounding-set -mac_admin ~/brownout run --no-stacks --out out exec.yaml"
 		g.mustBlamePolicy(command, "profile vmtest")
 	})
 	t.Run("check command", func(t *testing.T) {
 		g := newGuest(t)
-		g.confine("/usr/bin/tac")
+		g.confineWithAppArmor("/usr/bin/tac")
 		g.mustRun(`echo "checks: ['tac exec.yaml && true']" >>exec.yaml`)
-		g.mustBlamePolicy(runScenario+"exec.yaml", "profile vmtest")
+		g.mustBlamePolicy(runScenarioPrefix+"exec.yaml", "profile vmtest")
 		g.mustRun("sudo apparmor_parser -R profile") // removing the profile fixes the run
-		g.mustPass(runScenario+"exec.yaml", "signal")
+		g.mustPass(runScenarioPrefix+"exec.yaml", "signal")
 	})
 	t.Run("kill -9", func(t *testing.T) {
 		g := newGuest(t)
 		const namespaces = "sudo ls /sys/kernel/security/apparmor/policy/namespaces"
-		g.mustRun(runScenario + `exec.yaml >log 2>&1 &
+		g.mustRun(runScenarioPrefix + `exec.yaml >log 2>&1 &
 			until grep -qs node.started out/events.jsonl; do sleep 0.5; done
 			test -n "$(` + namespaces + `)"
 			sudo kill -9 "$(` + namespaces + ` | cut -d- -f3)"
@@ -85,7 +85,7 @@ func TestGuestAppArmor(t *testing.T) {
 	})
 }
 
-func TestGuestPolicies(t *testing.T) {
+func TestGuestRunsWorkOnHardenedHosts(t *testing.T) {
 	needs.Host(t, inGuest)
 	t.Run("reports in a sticky directory", func(t *testing.T) {
 		g := newGuest(t)
@@ -103,15 +103,15 @@ func TestGuestPolicies(t *testing.T) {
 	t.Run("umask", func(t *testing.T) {
 		g := newGuest(t)
 		g.applyUntilCleanup("chmod 700 ~/brownout", "chmod 755 ~/brownout") // the mode of a binary built under umask 077
-		g.mustPass("umask 077; "+runScenario+"dm-delay.yaml", "dm-delay")
-		g.mustPass("umask 077; rm -r out; sh images.sh; "+runScenario+"compose.yaml", "fuse")
+		g.mustPass("umask 077; "+runScenarioPrefix+"dm-delay.yaml", "dm-delay")
+		g.mustPass("umask 077; rm -r out; sh images.sh; "+runScenarioPrefix+"compose.yaml", "fuse")
 	})
 	t.Run("a private file is shown", func(t *testing.T) {
 		g := newGuest(t)
 		g.mustRun(`umask 077; echo 'timeout 0' >private.conf
 			sed -i "s|^  command: .*|& --include $PWD/private.conf\n  show: [./private.conf]|" exec.yaml`)
-		g.mustBlamePolicy(runScenario+"exec.yaml", "private.conf")
-		g.mustPass("chmod -R a+rX private.conf; "+runScenario+"exec.yaml", "signal")
+		g.mustBlamePolicy(runScenarioPrefix+"exec.yaml", "private.conf")
+		g.mustPass("chmod -R a+rX private.conf; "+runScenarioPrefix+"exec.yaml", "signal")
 	})
 	t.Run("noexec", func(t *testing.T) {
 		g := newGuest(t)
@@ -120,16 +120,16 @@ func TestGuestPolicies(t *testing.T) {
 		g.mustPass(`sudo XDG_CACHE_HOME=/tmp/cache ~/brownout run --no-stacks --out /tmp/out compose.yaml
 			cp /tmp/out/result.json out`, "fuse")
 		g.mustRun(`rm -r out; cp start.sh /tmp; sed -i 's|^  command: .*|  command: /tmp/start.sh|' exec.yaml`)
-		g.mustBlamePolicy(runScenario+"exec.yaml", "noexec")
+		g.mustBlamePolicy(runScenarioPrefix+"exec.yaml", "noexec")
 	})
 	t.Run("no user namespaces", func(t *testing.T) {
 		g := newGuest(t)
 		g.setSysctl("user.max_user_namespaces=0")
 		const unsupported = 5
-		if _, code := g.run("sh images.sh; " + runScenario + "compose.yaml"); code != unsupported {
+		if _, code := g.run("sh images.sh; " + runScenarioPrefix + "compose.yaml"); code != unsupported {
 			t.Errorf("exit code %d, want %d", code, unsupported)
 		}
-		g.mustPass("rm -rf out; sudo sysctl -w user.max_user_namespaces=16384; "+runScenario+"compose.yaml", "fuse")
+		g.mustPass("rm -rf out; sudo sysctl -w user.max_user_namespaces=16384; "+runScenarioPrefix+"compose.yaml", "fuse")
 	})
 	// This comes last, because Yama's setting cannot be reverted.
 	t.Run("hardened sysctls", func(t *testing.T) {
@@ -146,17 +146,17 @@ func TestGuestPolicies(t *testing.T) {
 		}
 		g.mustRun("sudo sysctl -q kernel.yama.ptrace_scope=3 kernel.unprivileged_bpf_disabled=1")
 		g.mustPass("sudo ~/brownout run --out out readme.yaml", "wire")
-		g.mustPass("rm -r out; "+runScenario+"container.yaml", "fuse", "cgroup2")
+		g.mustPass("rm -r out; "+runScenarioPrefix+"container.yaml", "fuse", "cgroup2")
 		g.mustRun("sudo ~/brownout doctor --measure=false >doctor; grep Yama doctor; grep max_user_namespaces doctor")
 	})
 }
 
-func TestGuestDoctor(t *testing.T) {
+func TestGuestDoctorFindsUnloadedModules(t *testing.T) {
 	needs.Host(t, inGuest)
-	for _, tt := range []struct{ name, start string }{{"host", "sudo "}, {"container", inContainer}} {
+	for _, tt := range []struct{ name, start string }{{"host", "sudo "}, {"container", inContainerPrefix}} {
 		t.Run(tt.name, func(t *testing.T) {
 			g := newGuest(t)
-			g.mustRun(unloadModules)
+			g.mustRun(unloadModulesCommand)
 			g.mustRun(tt.start + "~/brownout doctor --measure=false --output json >doctor.json")
 			var rows []struct {
 				Kind, Provider, Verdict, Why string

@@ -15,10 +15,10 @@ import (
 
 // A machine names the files of one virtual machine.
 type machine struct {
-	kernel  string
-	root    string // image of the system disk, which a run does not modify
-	home    string // image of the disk mounted at /home; see writeHomeImage
-	console string // file that receives the kernel's log
+	kernel     string
+	rootImage  string // image of the system disk, which a run does not modify
+	homeImage  string // image of the disk mounted at /home; see writeHomeImage
+	consoleLog string // file that receives the kernel's log
 }
 
 // cpuModel omits features that an emulator has to do in software: fast string instructions and five-level page tables.
@@ -27,7 +27,7 @@ const cpuModel = "max,-erms,-la57"
 // icountOption derives the machine's clock from the instructions that it has executed, 2 ns for each, and skips idle
 // time. A busy host then makes the machine take longer, but does not change what a test measures in it. The machine has
 // one CPU: QEMU 7 cannot start a second CPU on this clock, and on the host's clock two CPUs can lock up.
-const virtualTime = "shift=1,sleep=off"
+const icountOption = "shift=1,sleep=off"
 
 var kernelParameters = []string{
 	"root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet systemd.show_status=error",
@@ -50,14 +50,14 @@ var kernelParameters = []string{
 func (m machine) qemuArgs() []string {
 	return []string{
 		// The machine type microvm is not used, because without KVM its clock is wrong or does not start.
-		"-M", "pc,nvdimm=on", "-accel", "tcg", "-icount", virtualTime, "-cpu", cpuModel, "-smp", "1",
+		"-M", "pc,nvdimm=on", "-accel", "tcg", "-icount", icountOption, "-cpu", cpuModel, "-smp", "1",
 		"-m", "2G,slots=1,maxmem=8G",
 		"-nodefaults", "-no-user-config", "-display", "none", "-monitor", "none", "-no-reboot",
 		"-kernel", m.kernel, "-append", strings.Join(kernelParameters, " "),
-		"-drive", "if=none,id=root,format=raw,snapshot=on,file=" + m.root, "-device", "nvme,drive=root,serial=root",
-		"-object", "memory-backend-file,id=home,share=on,size=" + homeSize + ",mem-path=" + m.home,
+		"-drive", "if=none,id=root,format=raw,snapshot=on,file=" + m.rootImage, "-device", "nvme,drive=root,serial=root",
+		"-object", "memory-backend-file,id=home,share=on,size=" + homeSize + ",mem-path=" + m.homeImage,
 		"-device", "nvdimm,memdev=home",
-		"-serial", "file:" + m.console, "-serial", "stdio",
+		"-serial", "file:" + m.consoleLog, "-serial", "stdio",
 	}
 }
 
@@ -87,11 +87,11 @@ func (m machine) run(ctx context.Context, out io.Writer) error {
 	case parseErr != nil:
 		return parseErr
 	case monitor.bytes == 0:
-		return fmt.Errorf("the machine never started (%v); its console:\n%s", err, tail(m.console))
+		return fmt.Errorf("the machine never started (%v); its console:\n%s", err, lastLines(m.consoleLog))
 	case context.Cause(ctx) != nil && !ended:
-		return fmt.Errorf("the machine did not end in time (%v); its console:\n%s", context.Cause(ctx), tail(m.console))
+		return fmt.Errorf("the machine did not end in time (%v); its console:\n%s", context.Cause(ctx), lastLines(m.consoleLog))
 	case !ended:
-		return fmt.Errorf("the machine died (%v); its console:\n%s", err, tail(m.console))
+		return fmt.Errorf("the machine died (%v); its console:\n%s", err, lastLines(m.consoleLog))
 	case len(failed) > 0:
 		return fmt.Errorf("failed: %s", strings.Join(failed, ", "))
 	}
@@ -182,7 +182,7 @@ func convertOutput(ctx context.Context, guestOutput io.Reader, out io.Writer) (e
 }
 
 // lastLines returns the last 40 lines of a file, for an error message.
-func tail(path string) string {
+func lastLines(path string) string {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return err.Error()

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestConvertOutput(t *testing.T) {
+func TestVMOutputIsConvertedToGoTestJSONEvents(t *testing.T) {
 	needs.Host(t, needs.Program("go"))
 	pass := "\x16=== RUN   TestA\r\n\x16--- PASS: TestA (0.00s)\r\n\x16PASS\r\n"
 	for _, tt := range []struct {
@@ -53,7 +53,7 @@ func TestConvertOutput(t *testing.T) {
 }
 
 // A machine that hangs must be stopped at the timeout, with an error that includes its console output.
-func TestHungMachineFailsWithConsoleOutput(t *testing.T) {
+func TestHungVMFailsWithItsConsoleOutput(t *testing.T) {
 	dir := t.TempDir()
 	console := filepath.Join(dir, "console")
 	if err := os.WriteFile(console, []byte("Kernel panic"), 0o600); err != nil {
@@ -64,13 +64,13 @@ func TestHungMachineFailsWithConsoleOutput(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	err := bootFor(t, 100*time.Millisecond, console)
+	err := bootWithTimeout(t, 100*time.Millisecond, console)
 	if err == nil || !strings.Contains(err.Error(), "Kernel panic") {
 		t.Errorf("boot = %v, want an error with the console", err)
 	}
 }
 
-func TestSilentMachineIsKilledBeforeTheTimeout(t *testing.T) {
+func TestVMThatPrintsNothingIsKilledBeforeTheTimeout(t *testing.T) {
 	dir := t.TempDir()
 	script := "#!/bin/sh\necho booted\nexec sleep 60\n"
 	if err := os.WriteFile(filepath.Join(dir, "qemu-system-x86_64"), []byte(script), 0o700); err != nil {
@@ -79,14 +79,14 @@ func TestSilentMachineIsKilledBeforeTheTimeout(t *testing.T) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	defer func(usual time.Duration) { silenceTimeout = usual }(silenceTimeout)
 	silenceTimeout = time.Second
-	err := bootFor(t, 30*time.Second, filepath.Join(dir, "console"))
+	err := bootWithTimeout(t, 30*time.Second, filepath.Join(dir, "console"))
 	if err == nil || !strings.Contains(err.Error(), "printed nothing for 1s") {
 		t.Errorf("boot = %v, want an error about the silence", err)
 	}
 }
 
-func bootFor(t *testing.T, timeout time.Duration, console string) error {
+func bootWithTimeout(t *testing.T, timeout time.Duration, console string) error {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	return machine{console: console}.run(ctx, new(bytes.Buffer))
+	return machine{consoleLog: console}.run(ctx, new(bytes.Buffer))
 }

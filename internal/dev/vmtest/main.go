@@ -86,10 +86,10 @@ func testKernels(ctx context.Context, opt options) error {
 // testKernel boots one kernel with a fresh copy of tree at /home.
 func testKernel(ctx context.Context, opt options, kernel, tree string, chosen []suite) error {
 	m := machine{
-		kernel:  filepath.Join(opt.image, "vmlinuz-"+kernel),
-		root:    filepath.Join(opt.image, "root.ext4"),
-		home:    filepath.Join(opt.keepDir, "home-"+kernel+".ext4"),
-		console: filepath.Join(opt.keepDir, "console-"+kernel),
+		kernel:     filepath.Join(opt.image, "vmlinuz-"+kernel),
+		rootImage:  filepath.Join(opt.image, "root.ext4"),
+		homeImage:  filepath.Join(opt.keepDir, "home-"+kernel+".ext4"),
+		consoleLog: filepath.Join(opt.keepDir, "console-"+kernel),
 	}
 	if _, err := os.Stat(m.kernel); err != nil {
 		return err
@@ -102,7 +102,7 @@ func testKernel(ctx context.Context, opt options, kernel, tree string, chosen []
 		}
 		script = userScript(kernel, string(text))
 	}
-	if err := writeHome(ctx, m.home, tree, script); err != nil {
+	if err := writeHomeImage(ctx, m.homeImage, tree, script); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, opt.timeout)

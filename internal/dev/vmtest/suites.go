@@ -73,7 +73,7 @@ func (s suite) command() string {
 		env = "sudo " + env
 	}
 	return fmt.Sprintf("cd %s && %s ./test -test.v=test2json -test.paniconexit0 -test.timeout=30m -test.short %s %s",
-		s.dir(), env, quote("-test.run="+s.run), quote("-test.skip="+s.skip))
+		s.dir(), env, shellQuote("-test.run="+s.run), shellQuote("-test.skip="+s.skip))
 }
 
 // testScript returns the shell script that runs suites in the machine.
@@ -82,18 +82,18 @@ func testScript(kernel string, suites []suite) string {
 	for _, s := range suites {
 		script.WriteString(withMarkers(s.pkg+"@"+kernel, s.command()))
 	}
-	return script.String() + "sync; echo " + quote(markAllDone) + "\n"
+	return script.String() + "sync; echo " + shellQuote(markAllDone) + "\n"
 }
 
 // userScript returns a shell script that runs text and then reports a failure, so that the summary prints the output.
 func userScript(kernel, text string) string {
-	return withMarkers("script@"+kernel, "sh -c "+quote(text)+"; false") + "sync; echo " + quote(markAllDone) + "\n"
+	return withMarkers("script@"+kernel, "sh -c "+shellQuote(text)+"; false") + "sync; echo " + shellQuote(markAllDone) + "\n"
 }
 
 // withMarkers returns shell code that runs a command between the markers that [convertOutput] reads.
 func withMarkers(name, command string) string {
 	return fmt.Sprintf("echo %s\nif (%s); then result=ok; else result=fail; fi\necho\necho %s$result\n",
-		quote(markBegin+name), command, quote(markEnd))
+		shellQuote(markBegin+name), command, shellQuote(markEnd))
 }
 
-func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
+func shellQuote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
