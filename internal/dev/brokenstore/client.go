@@ -24,26 +24,26 @@ type request struct {
 		Holder   string `json:"holder"`
 		TTLMS    int64  `json:"ttl_ms"`
 
-		AckTimeoutMS int64    `json:"ack_timeout_ms"`
-		IDs          []string `json:"ids"`
-		Steps        []step   `json:"steps"`
+		AckTimeoutMS int64     `json:"ack_timeout_ms"`
+		IDs          []string  `json:"ids"`
+		Steps        []txnStep `json:"steps"`
 	} `json:"data"`
 }
 
 type reply struct {
-	Outcome string  `json:"outcome"`
-	Error   string  `json:"error,omitempty"`
-	Result  *string `json:"result"`
-	Swapped *bool   `json:"swapped,omitempty"`
-	Data    fields  `json:"data,omitempty"`
+	Outcome string     `json:"outcome"`
+	Error   string     `json:"error,omitempty"`
+	Result  *string    `json:"result"`
+	Swapped *bool      `json:"swapped,omitempty"`
+	Data    jsonObject `json:"data,omitempty"`
 }
 
 // A jsonObject holds the fields of a JSON object in a reply.
-type fields map[string]any
+type jsonObject map[string]any
 
-func success(data fields) reply { return reply{Outcome: "ok", Data: data} }
+func successReply(data jsonObject) reply { return reply{Outcome: "ok", Data: data} }
 
-func refusal(why string) reply { return reply{Outcome: "fail", Error: why} }
+func failureReply(why string) reply { return reply{Outcome: "fail", Error: why} }
 
 func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
@@ -84,7 +84,7 @@ func (c *client) call(req request) reply {
 		dialer := net.Dialer{Deadline: deadline}
 		conn, err := dialer.Dial("tcp", req.Addr)
 		if err != nil {
-			return refusal(err.Error())
+			return failureReply(err.Error())
 		}
 		c.conn = conn
 		c.replies = json.NewDecoder(conn)

@@ -12,7 +12,7 @@ import (
 // A forwarder is a follower or a proxy. Unless a switch changes its behaviour, it passes each request on to a store and
 // holds no data.
 type forwarder struct {
-	*switches
+	*switchSet
 	shards    []string // addresses of the upstream stores, among which keys are divided by hash
 	restarted bool
 	entries   sync.Map // maps each key to its *cacheEntry
@@ -20,15 +20,15 @@ type forwarder struct {
 
 // A cacheEntry is a forwarder's cached state for one key.
 type cacheEntry struct {
-	sync.Mutex        // held during a request for the key, if the forwarder caches
-	value      *reply // the cached reply to a get; nil until a put has succeeded
-	uncertain  bool   // a write of unknown outcome may still take effect
+	sync.Mutex             // held during a request for the key, if the forwarder caches
+	value           *reply // the cached reply to a get; nil until a put has succeeded
+	hasPendingWrite bool   // a write of unknown outcome may still take effect
 }
 
-func forward(address, dir string, shards []string, sw *switches) error {
+func runForwarder(address, dir string, shards []string, sw *switchSet) error {
 	marker := filepath.Join(dir, "started")
 	_, err := os.Stat(marker)
-	f := &forwarder{switches: sw, shards: shards, restarted: err == nil}
+	f := &forwarder{switchSet: sw, shards: shards, restarted: err == nil}
 	if err := os.WriteFile(marker, nil, 0o644); err != nil {
 		return err
 	}
@@ -50,30 +50,30 @@ func (f *forwarder) serveConnection(conn net.Conn) {
 		}
 		shard := int(crc32.ChecksumIEEE([]byte(req.Key))) % len(f.shards)
 		req.Addr = f.shards[shard]
-		if replies.Encode(f.answer(&upstreams[shard], req)) != nil {
+		if replies.Encode(f.handleRequest(&upstreams[shard], req)) != nil {
 			return
 		}
 	}
 }
 
-func (f *forwarder) answer(upstream *client, req request) reply {
+func (f *forwarder) handleRequest(upstream *client, req request) reply {
 	switch {
-	case req.Op == "get" && f.restarted && f.on("empty-after-restart"), req.Op == "get" && f.on("empty-follower"):
-		return success(nil)
-	case (req.Op == "get" || req.Op == "put") && f.on("caches"):
-		return f.answerWithCache(upstream, req)
+	case req.Op == "get" && f.restarted && f.isOn("empty-after-restart"), req.Op == "get" && f.isOn("empty-follower"):
+		return successReply(nil)
+	case (req.Op == "get" || req.Op == "put") && f.isOn("caches"):
+		return f.handleWithCache(upstream, req)
 	}
 	return upstream.call(req)
 }
 
-// answerWithCache serves a request through a write-through cache. The cache is correct as long as all writes pass
+// handleWithCache serves a request through a write-through cache. The cache is correct as long as all writes pass
 // through it and the store loses none.
-func (f *forwarder) answerWithCache(upstream *client, req request) reply {
+func (f *forwarder) handleWithCache(upstream *client, req request) reply {
 	stored, _ := f.entries.LoadOrStore(req.Key, new(cacheEntry))
 	e := stored.(*cacheEntry)
 	e.Lock()
 	defer e.Unlock()
-	if req.Op == "get" && e.value != nil && !e.uncertain {
+	if req.Op == "get" && e.value != nil && !e.hasPendingWrite {
 		return *e.value
 	}
 	r := upstream.call(req)
@@ -81,7 +81,7 @@ func (f *forwarder) answerWithCache(upstream *client, req request) reply {
 	case req.Op == "put" && r.Outcome == "ok":
 		e.value = &reply{Outcome: "ok", Result: &req.Value}
 	case req.Op == "put" && r.Outcome == "unknown":
-		e.uncertain = true
+		e.hasPendingWrite = true
 	}
 	return r
 }

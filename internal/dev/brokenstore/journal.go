@@ -27,7 +27,7 @@ type record struct {
 }
 
 // openJournal replays the journal, and truncates a last batch that a crash left incomplete.
-func (s *store) open(dir string) error {
+func (s *store) openJournal(dir string) error {
 	file, err := os.OpenFile(filepath.Join(dir, "journal"), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
@@ -61,28 +61,28 @@ func (s *store) replay(records []record) {
 	// The last few records may be unacknowledged, and a correct store may lose those.
 	acknowledged := max(0, len(records)-20)
 	switch {
-	case s.on("slow-restart"):
+	case s.isOn("slow-restart"):
 		time.Sleep(6 * time.Second)
-	case s.on("forgets-all"):
+	case s.isOn("forgets-all"):
 		records = nil
-	case s.on("forgets-tail"):
+	case s.isOn("forgets-tail"):
 		records = records[:acknowledged]
-	case s.on("forgets-one"):
-		records = withoutOne(records, acknowledged)
-	case s.on("keeps-half"):
-		records = withHalfTheLastTransaction(records)
+	case s.isOn("forgets-one"):
+		records = dropOneRecord(records, acknowledged)
+	case s.isOn("keeps-half"):
+		records = dropEndOfLastTransaction(records)
 	}
 	for _, r := range records {
 		s.apply(r)
 	}
-	if s.on("forgets-tokens") {
-		s.token = 0
+	if s.isOn("forgets-tokens") {
+		s.maxFencingToken = 0
 	}
 }
 
 // dropOneRecord removes one of the first n records that is the last write to its key. It picks the record with the
 // longest time since the key's previous write, because losing one of two concurrent writes is not a violation.
-func withoutOne(records []record, n int) []record {
+func dropOneRecord(records []record, n int) []record {
 	last := map[string]int{}
 	gaps := make([]time.Duration, len(records)) // 0 for a record that must not be removed
 	for i, r := range records {
@@ -100,7 +100,7 @@ func withoutOne(records []record, n int) []record {
 }
 
 // dropEndOfLastTransaction removes the last record of the last transaction that wrote to several keys.
-func withHalfTheLastTransaction(records []record) []record {
+func dropEndOfLastTransaction(records []record) []record {
 	for i := len(records) - 1; i > 0; i-- {
 		if records[i-1].More && !records[i].More && records[i-1].Key != records[i].Key {
 			return slices.Delete(records, i, i+1)
@@ -114,7 +114,7 @@ func withHalfTheLastTransaction(records []record) []record {
 func (s *store) commit(r record) {
 	r.Time = time.Now()
 	s.unsynced = append(s.unsynced, r)
-	s.committed.Add(1)
+	s.committedCount.Add(1)
 	if s.firstWrite.IsZero() {
 		s.firstWrite = r.Time
 	}
@@ -123,10 +123,10 @@ func (s *store) commit(r record) {
 
 // sync returns when all records committed so far are durable. Concurrent callers share one fsync.
 func (s *store) sync() {
-	needed := s.committed.Load()
-	s.syncing.Lock()
-	defer s.syncing.Unlock()
-	if s.synced >= needed {
+	needed := s.committedCount.Load()
+	s.syncMu.Lock()
+	defer s.syncMu.Unlock()
+	if s.syncedCount >= needed {
 		return
 	}
 	s.mu.Lock()
@@ -134,17 +134,17 @@ func (s *store) sync() {
 	s.unsynced = nil
 	s.mu.Unlock()
 	err := json.NewEncoder(s.journal).Encode(batch)
-	if err == nil && !s.on("no-fsync") {
+	if err == nil && !s.isOn("no-fsync") {
 		err = s.journal.Sync()
 	}
 	if err != nil {
 		log.Fatal(err)
 	}
 	// With this delay, a crash is likely to find the last batch on the disk, but not acknowledged.
-	if s.on("slow-acks") {
+	if s.isOn("slow-acks") {
 		time.Sleep(50 * time.Millisecond)
 	}
-	s.synced += int64(len(batch))
+	s.syncedCount += int64(len(batch))
 }
 
 func (s *store) apply(r record) {
@@ -157,7 +157,7 @@ func (s *store) apply(r record) {
 		s.queues[r.Key] = slices.DeleteFunc(s.queues[r.Key], func(j *job) bool { return j.Value == r.Value })
 	case "lease":
 		s.locks[r.Key] = r
-		s.token = max(s.token, r.Token)
+		s.maxFencingToken = max(s.maxFencingToken, r.Token)
 	default:
 		r.revision = len(s.changes) + 1
 		s.changes = append(s.changes, r)

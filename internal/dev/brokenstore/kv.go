@@ -6,12 +6,12 @@ import (
 )
 
 // staleReadAge is the age of the state that reads return with the switch "stale-reads".
-const staleness = 300 * time.Millisecond
+const staleReadAge = 300 * time.Millisecond
 
 // lookup returns a key's current value, if it has one.
 func (s *store) lookup(key string) (record, bool) {
 	for _, r := range slices.Backward(s.versions[key]) {
-		if time.Since(r.Time) < staleness && s.on("stale-reads") {
+		if time.Since(r.Time) < staleReadAge && s.isOn("stale-reads") {
 			continue
 		}
 		return r, r.Op == "put"
@@ -21,23 +21,23 @@ func (s *store) lookup(key string) (record, bool) {
 
 // successWithRevision acknowledges a request. It includes data and the revision only with the switch "revisions", since
 // revisions would reveal a lost write that no read has seen.
-func (s *store) successWithRevision(data fields) reply {
-	if !s.on("revisions") {
-		return success(nil)
+func (s *store) successWithRevision(data jsonObject) reply {
+	if !s.isOn("revisions") {
+		return successReply(nil)
 	}
 	data["revision"] = len(s.changes)
-	return success(data)
+	return successReply(data)
 }
 
 func (s *store) get(req request) reply {
 	current, found := s.lookup(req.Key)
 	if !found {
-		return s.successWithRevision(fields{})
+		return s.successWithRevision(jsonObject{})
 	}
-	if s.everyNth(200, "wrong-key") {
+	if s.isOnEveryNth(200, "wrong-key") {
 		current = s.changes[len(s.changes)-1]
 	}
-	r := s.successWithRevision(fields{"mod_revision": current.revision})
+	r := s.successWithRevision(jsonObject{"mod_revision": current.revision})
 	r.Result = &current.Value
 	return r
 }
@@ -48,20 +48,20 @@ func (s *store) write(c *session, req request) reply {
 	if req.Value == "" {
 		op = "delete"
 		if _, found := s.lookup(req.Key); !found {
-			return s.successWithRevision(fields{"absent": true})
+			return s.successWithRevision(jsonObject{"absent": true})
 		}
 	}
 	s.commit(record{Op: op, Key: req.Key, Value: req.Value, timedOut: c.replyLate})
-	return s.successWithRevision(fields{})
+	return s.successWithRevision(jsonObject{})
 }
 
-func (s *store) swap(c *session, req request) reply {
+func (s *store) compareAndSwap(c *session, req request) reply {
 	current, found := s.lookup(req.Key)
 	swapped := current.Value == req.Expect
-	if swapped && s.on("racy-cas") {
-		s.sleep(20 * time.Millisecond)
+	if swapped && s.isOn("racy-cas") {
+		s.sleepUnlocked(20 * time.Millisecond)
 	}
-	r := s.successWithRevision(fields{})
+	r := s.successWithRevision(jsonObject{})
 	if swapped {
 		r = s.write(c, req)
 	}

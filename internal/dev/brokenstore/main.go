@@ -23,9 +23,9 @@ func main() {
 	case len(args) == 1 && args[0] == "client":
 		err = runClient(os.Stdin, os.Stdout)
 	case len(args) >= 3 && args[0] == "serve":
-		err = serve(args[1], args[2], newSwitches(args[3:]))
+		err = serve(args[1], args[2], newSwitchSet(args[3:]))
 	case len(args) >= 4 && args[0] == "forward":
-		err = forward(args[1], args[2], strings.Split(args[3], ","), newSwitches(args[4:]))
+		err = runForwarder(args[1], args[2], strings.Split(args[3], ","), newSwitchSet(args[4:]))
 	default:
 		log.Fatal("usage: brokenstore serve ADDRESS DIRECTORY [SWITCH...] | " +
 			"forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...] | client")

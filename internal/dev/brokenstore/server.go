@@ -10,32 +10,32 @@ import (
 )
 
 const (
-	onsetDelay     = 2 * time.Second // time from the first write until a defect that stalls or hangs the store begins
-	deliveryLag    = 3 * time.Second // how late watchers and consumers see a record, with the switch "lags"
-	maxConnections = 6               // connection limit, with the switch "few-connections"
+	defectOnsetDelay = 2 * time.Second // time from the first write until a defect that stalls or hangs the store begins
+	deliveryLag      = 3 * time.Second // how late watchers and consumers see a record, with the switch "lags"
+	maxConnections   = 6               // connection limit, with the switch "few-connections"
 )
 
 // A store executes one request at a time. Unless a switch enables a defect, it syncs each change before any client can
 // see it.
 type store struct {
-	*switches
-	connections atomic.Int64
-	committed   atomic.Int64 // number of records committed since the process started
+	*switchSet
+	connections    atomic.Int64
+	committedCount atomic.Int64 // number of records committed since the process started
 
-	syncing sync.Mutex // guards journal and syncedCount; taken before mu
-	journal *os.File
-	synced  int64
+	syncMu      sync.Mutex // guards journal and syncedCount; taken before mu
+	journal     *os.File
+	syncedCount int64
 
-	mu         sync.Mutex // guards the fields below
-	unsynced   []record
-	firstWrite time.Time
-	refused    map[string]bool     // values whose writes the store always refuses
-	changes    []record            // puts and deletes of all keys; the revision of changes[i] is i+1
-	versions   map[string][]record // the puts and deletes of each key
-	streams    map[string][]record // the messages of each stream; a message's offset is its index
-	queues     map[string][]*job   // the unacknowledged messages of each queue
-	locks      map[string]record   // the last grant, renewal or release of each lock
-	token      int                 // the highest fencing token
+	mu              sync.Mutex // guards the fields below
+	unsynced        []record
+	firstWrite      time.Time
+	refusedValues   map[string]bool     // values whose writes the store always refuses
+	changes         []record            // puts and deletes of all keys; the revision of changes[i] is i+1
+	versions        map[string][]record // the puts and deletes of each key
+	streams         map[string][]record // the messages of each stream; a message's offset is its index
+	queues          map[string][]*job   // the unacknowledged messages of each queue
+	locks           map[string]record   // the last grant, renewal or release of each lock
+	maxFencingToken int                 // the highest fencing token
 
 	revisionBeforeLastTxn int // the revision before the last transaction
 }
@@ -47,16 +47,16 @@ type session struct {
 	replyLate     bool // the reply to the current request is sent after the client's timeout
 }
 
-func serve(address, dir string, sw *switches) error {
+func serve(address, dir string, sw *switchSet) error {
 	s := &store{
-		switches: sw,
-		refused:  map[string]bool{},
-		versions: map[string][]record{},
-		streams:  map[string][]record{},
-		queues:   map[string][]*job{},
-		locks:    map[string]record{},
+		switchSet:     sw,
+		refusedValues: map[string]bool{},
+		versions:      map[string][]record{},
+		streams:       map[string][]record{},
+		queues:        map[string][]*job{},
+		locks:         map[string]record{},
 	}
-	if err := s.open(dir); err != nil {
+	if err := s.openJournal(dir); err != nil {
 		return err
 	}
 	return listen(address, s.serveConnection)
@@ -79,7 +79,7 @@ func listen(address string, serveConnection func(net.Conn)) error {
 
 func (s *store) serveConnection(conn net.Conn) {
 	defer conn.Close()
-	full := s.connections.Add(1) > maxConnections && s.on("few-connections")
+	full := s.connections.Add(1) > maxConnections && s.isOn("few-connections")
 	defer s.connections.Add(-1)
 	requests := json.NewDecoder(conn)
 	replies := json.NewEncoder(conn)
@@ -89,9 +89,9 @@ func (s *store) serveConnection(conn net.Conn) {
 		if requests.Decode(&req) != nil {
 			return
 		}
-		r := refusal("too many connections")
+		r := failureReply("too many connections")
 		if !full {
-			r = s.answer(&c, req)
+			r = s.handleRequest(&c, req)
 			s.sync()
 		}
 		if replies.Encode(r) != nil || full {
@@ -101,30 +101,30 @@ func (s *store) serveConnection(conn net.Conn) {
 }
 
 // handleRequest executes a request, and applies the defects that are common to several workloads.
-func (s *store) answer(c *session, req request) reply {
+func (s *store) handleRequest(c *session, req request) reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	write := req.Op == "put" || req.Op == "publish" || req.Op == "enqueue" || req.Op == "renew" || req.Op == "transact"
 	read := req.Op == "get" || req.Op == "consume" || req.Op == "dequeue"
 	switch {
-	case write && s.pastOnset() && s.on("writes-wedge"):
-		s.sleep(time.Hour)
-	case read && s.pastOnset() && s.on("reads-fail"):
-		return refusal("index unavailable")
-	case s.refused[req.Value], write && s.everyNth(50, "sheds-load"):
-		return refusal("busy")
-	case write && s.everyNth(20, "drops-writes"):
-		return success(nil)
+	case write && s.isPastDefectOnset() && s.isOn("writes-wedge"):
+		s.sleepUnlocked(time.Hour)
+	case read && s.isPastDefectOnset() && s.isOn("reads-fail"):
+		return failureReply("index unavailable")
+	case s.refusedValues[req.Value], write && s.isOnEveryNth(50, "sheds-load"):
+		return failureReply("busy")
+	case write && s.isOnEveryNth(20, "drops-writes"):
+		return successReply(nil)
 	}
-	c.replyLate = write && s.everyNth(lateReplyInterval(req.Op), "late-replies")
+	c.replyLate = write && s.isOnEveryNth(lateReplyInterval(req.Op), "late-replies")
 	r := s.execute(c, req)
 	if c.replyLate {
-		s.sleep(milliseconds(req.TimeoutMS) + 100*time.Millisecond)
+		s.sleepUnlocked(milliseconds(req.TimeoutMS) + 100*time.Millisecond)
 	}
-	if write && s.everyNth(100, "applies-refused") {
+	if write && s.isOnEveryNth(100, "applies-refused") {
 		// Keep refusing this value, because a retry that succeeded would make the write legitimate.
-		s.refused[req.Value] = true
-		return refusal("busy")
+		s.refusedValues[req.Value] = true
+		return failureReply("busy")
 	}
 	return r
 }
@@ -145,11 +145,11 @@ func (s *store) execute(c *session, req request) reply {
 	case "put", "delete":
 		return s.write(c, req)
 	case "cas":
-		return s.swap(c, req)
+		return s.compareAndSwap(c, req)
 	case "transact", "query":
 		return s.transact(req)
 	case "revision":
-		return success(fields{"revision": len(s.changes)})
+		return successReply(jsonObject{"revision": len(s.changes)})
 	case "watch":
 		return s.openWatch(c, req)
 	case "poll":
@@ -175,16 +175,16 @@ func (s *store) execute(c *session, req request) reply {
 	case "consume":
 		return s.consume(c, req)
 	}
-	return refusal("unknown operation " + req.Op)
+	return failureReply("unknown operation " + req.Op)
 }
 
 // isPastDefectOnset reports whether defectOnsetDelay has passed since the first write.
-func (s *store) pastOnset() bool {
-	return !s.firstWrite.IsZero() && time.Since(s.firstWrite) > onsetDelay
+func (s *store) isPastDefectOnset() bool {
+	return !s.firstWrite.IsZero() && time.Since(s.firstWrite) > defectOnsetDelay
 }
 
 // sleepUnlocked releases s.mu while it sleeps, so that other requests can run.
-func (s *store) sleep(d time.Duration) {
+func (s *store) sleepUnlocked(d time.Duration) {
 	s.mu.Unlock()
 	defer s.mu.Lock()
 	time.Sleep(d)
@@ -192,16 +192,16 @@ func (s *store) sleep(d time.Duration) {
 
 // awaitBatch polls next until it returns a batch for a watcher or a consumer. It returns an empty batch once the
 // request's wait time has passed.
-func (s *store) await(req request, next func() []fields) []fields {
+func (s *store) awaitBatch(req request, next func() []jsonObject) []jsonObject {
 	deadline := time.Now().Add(milliseconds(req.Data.WaitMS))
 	for {
 		batch := next()
 		if len(batch) > 0 || time.Now().After(deadline) {
 			return batch
 		}
-		s.sleep(20 * time.Millisecond)
+		s.sleepUnlocked(20 * time.Millisecond)
 	}
 }
 
 // isWithheld reports whether the switch "lags" still hides a record from watchers and consumers.
-func (s *store) withheld(r record) bool { return time.Since(r.Time) < deliveryLag && s.on("lags") }
+func (s *store) isWithheld(r record) bool { return time.Since(r.Time) < deliveryLag && s.isOn("lags") }

@@ -18,7 +18,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-const scenario = `version: 1
+const scenarioTemplate = `version: 1
 name: brokenstore
 target:
   kind: exec
@@ -36,7 +36,7 @@ timeline:
 
 // busyHostReasons are the reasons for which a busy host makes a run inconclusive. None of them indicates a defect of
 // the store, and a violation takes precedence over each.
-var hostReasons = []string{
+var busyHostReasons = []string{
 	"host_busy", "testbed_starved", "nodes_stood_still",
 	"fault_not_fired", "fault_not_seen", "fault_not_measured", "fault_not_healed",
 }
@@ -53,13 +53,13 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-var build = sync.OnceValues(func() ([]byte, error) {
+var buildBinariesOnce = sync.OnceValues(func() ([]byte, error) {
 	return exec.Command("go", "build", "-ldflags=-w", "-o", binDir, ".", "brownout/cmd/brownout").CombinedOutput()
 })
 
 // builtBinariesDir builds brokenstore and brownout once, and returns the directory that holds them.
-func binaries(t *testing.T) string {
-	if out, err := build(); err != nil {
+func builtBinariesDir(t *testing.T) string {
+	if out, err := buildBinariesOnce(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	return binDir
@@ -70,17 +70,17 @@ func binaries(t *testing.T) string {
 var clusterSlots = make(chan struct{}, 4)
 
 // This test runs a sample of the store's variants. With BROWNOUT_BUGS set, it runs all of them with three seeds.
-func TestBrokenStores(t *testing.T) {
+func TestBrokenStoresAreCaughtAndCorrectStoresPass(t *testing.T) {
 	needs.Host(t, needs.Root)
 	all := os.Getenv("BROWNOUT_BUGS") != ""
 	t.Parallel()
-	bin := binaries(t)
+	bin := builtBinariesDir(t)
 	var runs sync.WaitGroup
 	defer runs.Wait()
-	for workload, list := range variants {
+	for workload, list := range storeVariants {
 		for _, v := range list {
 			for seed := 1; seed <= 3; seed++ {
-				if !all && (!v.inSample || seed > 1) {
+				if !all && (!v.runByDefault || seed > 1) {
 					continue
 				}
 				name := fmt.Sprintf("%s/%s/%s/seed%d", workload, v.verdict, cmp.Or(v.switches, "plain"), seed)
@@ -94,7 +94,7 @@ func TestBrokenStores(t *testing.T) {
 	}
 }
 
-func (v variant) run(t *testing.T, bin, workload string, seed int) {
+func (v storeVariant) run(t *testing.T, bin, workload string, seed int) {
 	if workload == "watch" {
 		v.switches += " revisions"
 	}
@@ -103,12 +103,12 @@ func (v variant) run(t *testing.T, bin, workload string, seed int) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, "scenario.yaml")
-	if err := os.WriteFile(file, fmt.Appendf(nil, scenario, v.switches, workload, v.fault), 0o644); err != nil {
+	if err := os.WriteFile(file, fmt.Appendf(nil, scenarioTemplate, v.switches, workload, v.fault), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	out := filepath.Join(t.ArtifactDir(), "run")
 	args := []string{"run", file, "--seed", fmt.Sprint(seed), "--out", out}
-	for _, set := range v.set {
+	for _, set := range v.overrides {
 		args = append(args, "--set", set)
 	}
 	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "brownout"), args...)
@@ -127,7 +127,7 @@ func (v variant) run(t *testing.T, bin, workload string, seed int) {
 	}
 	t.Logf("%s: %s", result.Verdict, result.Why)
 	switch {
-	case v.verdict == "pass" && slices.Contains(hostReasons, result.Reason):
+	case v.verdict == "pass" && slices.Contains(busyHostReasons, result.Reason):
 	case result.Verdict != v.verdict || !regexp.MustCompile(v.reason).MatchString(result.Why):
 		t.Errorf("want %s with a reason that matches %q:\n%s", v.verdict, v.reason, printed)
 	}

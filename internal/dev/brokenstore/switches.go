@@ -9,13 +9,13 @@ import (
 const tookEffectFormat = "switch %s took effect\n"
 
 // A switchSet holds the enabled switches. A switch is a named deviation from a plain, correct store.
-type switches struct {
+type switchSet struct {
 	mu    sync.Mutex
 	calls map[string]int // for each enabled switch, how often it could have taken effect
 }
 
-func newSwitches(names []string) *switches {
-	s := &switches{calls: map[string]int{}}
+func newSwitchSet(names []string) *switchSet {
+	s := &switchSet{calls: map[string]int{}}
 	for _, name := range names {
 		s.calls[name] = 0
 	}
@@ -23,10 +23,10 @@ func newSwitches(names []string) *switches {
 }
 
 // isOn reports whether a switch is enabled. It logs that the switch took effect, so call it last in a condition.
-func (s *switches) on(name string) bool { return s.everyNth(1, name) }
+func (s *switchSet) isOn(name string) bool { return s.isOnEveryNth(1, name) }
 
 // isOnEveryNth is like isOn, but returns true only on every nth call.
-func (s *switches) everyNth(n int, name string) bool {
+func (s *switchSet) isOnEveryNth(n int, name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, enabled := s.calls[name]; !enabled {

@@ -23,25 +23,25 @@ type defect struct {
 	workload       string
 	fault          string
 	onFollower     bool     // only clients that read from the last follower can observe the defect
-	planted        bool     // the name is that of a deliberate bug in kvserver, which is tested instead of brokenstore
+	isKVServerBug  bool     // the name is that of a deliberate bug in kvserver, which is tested instead of brokenstore
 	commands       []string // the commands that are certain to inject the fault that exposes the defect
 }
 
 var defects = []defect{
-	{name: "drops-writes", workload: "kv", fault: delay, commands: []string{"run", "hunt", "crashtest"}},
-	{name: "forgets-all", workload: "kv", fault: kill, commands: []string{"run", "crashtest"}},
-	{name: "no-fsync", workload: "kv", fault: powerLoss, commands: []string{"run"}},
-	{name: "keeps-half", commonSwitches: "slow-acks", workload: "txn", fault: kill, commands: []string{"run"}},
-	{name: "empty-follower", workload: "kv", fault: delay, onFollower: true, commands: []string{"run", "hunt"}},
+	{name: "drops-writes", workload: "kv", fault: delayFault, commands: []string{"run", "hunt", "crashtest"}},
+	{name: "forgets-all", workload: "kv", fault: killFault, commands: []string{"run", "crashtest"}},
+	{name: "no-fsync", workload: "kv", fault: powerLossFault, commands: []string{"run"}},
+	{name: "keeps-half", commonSwitches: "slow-acks", workload: "txn", fault: killFault, commands: []string{"run"}},
+	{name: "empty-follower", workload: "kv", fault: delayFault, onFollower: true, commands: []string{"run", "hunt"}},
 	{
 		name: "empty-after-restart", workload: "kv", fault: "process.kill: {on: n3, restart: 300ms}", onFollower: true,
 		commands: []string{"run"},
 	},
-	{name: "cas-ignores-expected", planted: true, workload: "kv", fault: delay, commands: []string{"run", "hunt"}},
+	{name: "cas-ignores-expected", isKVServerBug: true, workload: "kv", fault: delayFault, commands: []string{"run", "hunt"}},
 }
 
 // A testSetup combines a defect with a command, a load and a topology, none of which may change the verdict.
-type setup struct {
+type testSetup struct {
 	*defect
 	command   string
 	clients   int    // number of clients; 0 for the default
@@ -52,7 +52,7 @@ type setup struct {
 }
 
 // parameters returns the setup's value for each of the varied parameters.
-func (s setup) parameters() []string {
+func (s testSetup) parameters() []string {
 	return []string{
 		s.name, s.command, fmt.Sprint("clients=", s.clients), s.endpoints, fmt.Sprint("nodes=", s.nodes),
 		fmt.Sprint("shards=", s.shards), "password=" + s.password,
@@ -60,21 +60,21 @@ func (s setup) parameters() []string {
 }
 
 // isObservable reports whether the load can see the defect at all.
-func (s setup) observable() bool {
+func (s testSetup) isObservable() bool {
 	spread := s.endpoints == "any" || s.endpoints == "round_robin"
 	return !s.onFollower || (spread && s.nodes == 3)
 }
 
 // isPossible reports whether the setup can be built. brokenstore has shards only behind its proxy, and no transaction
 // spans two shards. kvserver has neither a proxy nor environment variables.
-func (s setup) possible() bool {
-	if s.planted {
+func (s testSetup) isPossible() bool {
+	if s.isKVServerBug {
 		return s.endpoints != "proxy" && s.endpoints != "cache" && s.password == ""
 	}
 	return s.shards == 1 || (s.endpoints == "proxy" && s.workload == "kv" && s.nodes == 3)
 }
 
-func allSetups() (all []setup) {
+func allSetups() (all []testSetup) {
 	for i := range defects {
 		for _, command := range defects[i].commands {
 			for _, clients := range []int{0, 2, 32} {
@@ -82,7 +82,7 @@ func allSetups() (all []setup) {
 					for _, nodes := range []int{1, 3} {
 						for _, password := range []string{"", "acknowledged"} {
 							for _, shards := range []int{1, 3} {
-								all = append(all, setup{&defects[i], command, clients, endpoints, nodes, shards, password})
+								all = append(all, testSetup{&defects[i], command, clients, endpoints, nodes, shards, password})
 							}
 						}
 					}
@@ -90,15 +90,15 @@ func allSetups() (all []setup) {
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(s setup) bool { return !s.observable() || !s.possible() })
+	return slices.DeleteFunc(all, func(s testSetup) bool { return !s.isObservable() || !s.isPossible() })
 }
 
 // selectPairwise returns a small set of setups that covers every pair of parameter values, in an order that depends
 // only on the seed.
-func pairwise(all []setup, seed uint64) (sample []setup) {
+func selectPairwise(all []testSetup, seed uint64) (sample []testSetup) {
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	covered := map[[2]string]bool{}
-	uncovered := func(s setup) (pairs [][2]string) {
+	uncovered := func(s testSetup) (pairs [][2]string) {
 		at := s.parameters()
 		for i, a := range at {
 			for _, b := range at[:i] {
@@ -110,7 +110,7 @@ func pairwise(all []setup, seed uint64) (sample []setup) {
 		return pairs
 	}
 	for {
-		best := slices.MaxFunc(all, func(a, b setup) int { return cmp.Compare(len(uncovered(a)), len(uncovered(b))) })
+		best := slices.MaxFunc(all, func(a, b testSetup) int { return cmp.Compare(len(uncovered(a)), len(uncovered(b))) })
 		pairs := uncovered(best)
 		if pairs == nil {
 			return sample
@@ -123,7 +123,7 @@ func pairwise(all []setup, seed uint64) (sample []setup) {
 }
 
 // kvserverTarget returns the scenario's target for a kvserver with the deliberate bug, or without it.
-func (s setup) plantedTarget(broken bool) string {
+func (s testSetup) kvserverTarget(broken bool) string {
 	bug := "none"
 	if broken {
 		bug = s.name
@@ -133,7 +133,7 @@ func (s setup) plantedTarget(broken bool) string {
 }
 
 // execTarget returns the scenario's target for the broken or the correct store, and the endpoints of its load.
-func (s setup) execTarget(broken bool) (target, endpoints string) {
+func (s testSetup) execTarget(broken bool) (target, endpoints string) {
 	switches := s.commonSwitches
 	follower := ""
 	if broken && s.onFollower {
@@ -164,11 +164,11 @@ func (s setup) execTarget(broken bool) (target, endpoints string) {
 }
 
 // scenario returns the scenario file for the broken or the correct store.
-func (s setup) scenario(broken bool) string {
+func (s testSetup) scenario(broken bool) string {
 	target, endpoints := s.execTarget(broken)
 	mix := map[string]string{"kv": "mix: {get: 50%, put: 50%}, "}[s.workload]
-	if s.planted {
-		target = s.plantedTarget(broken)
+	if s.isKVServerBug {
+		target = s.kvserverTarget(broken)
 		mix = "mix: {get: 40%, put: 30%, cas: 30%}, "
 	}
 	load := "rate: 200/s"
@@ -195,7 +195,7 @@ const (
 )
 
 // run returns the exit code and the output of the setup's command.
-func (s setup) run(t *testing.T, bin string, broken bool) (int, []byte) {
+func (s testSetup) run(t *testing.T, bin string, broken bool) (int, []byte) {
 	dir := t.TempDir()
 	if err := os.Link(filepath.Join(bin, "brokenstore"), filepath.Join(dir, "brokenstore")); err != nil {
 		t.Fatal(err)
@@ -214,14 +214,14 @@ func (s setup) run(t *testing.T, bin string, broken bool) (int, []byte) {
 }
 
 // This test runs one setup. With BROWNOUT_BUGS set, it runs enough setups to cover every pair of parameter values.
-func TestVerdictsDoNotDependOnTheSetup(t *testing.T) {
+func TestDefectsAreDetectedWithAnyCommandLoadAndTopology(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
-	bin := binaries(t)
+	bin := builtBinariesDir(t)
 	all := os.Getenv("BROWNOUT_BUGS") != ""
-	setups := pairwise(allSetups(), 1)
+	setups := selectPairwise(allSetups(), 1)
 	if !all { // skip hunt and crashtest, which take too long
-		i := slices.IndexFunc(setups, func(s setup) bool { return s.command == "run" && s.endpoints == "cache" })
+		i := slices.IndexFunc(setups, func(s testSetup) bool { return s.command == "run" && s.endpoints == "cache" })
 		setups = setups[i : i+1]
 	}
 	var inconclusive atomic.Int64
