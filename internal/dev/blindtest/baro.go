@@ -12,8 +12,8 @@ import (
 
 // A series is one metric of one node over time. For a counter, the values are rates per second.
 type series struct {
-	t []int64
-	v []float64
+	times  []int64
+	values []float64
 }
 
 type seriesKey struct{ node, source, name string }
@@ -44,16 +44,16 @@ func NewRival(fsys fs.FS) (Rival, error) {
 			if r[k] == nil {
 				r[k] = &series{}
 			}
-			r[k].t, r[k].v = append(r[k].t, s.T), append(r[k].v, v)
+			r[k].times, r[k].values = append(r[k].times, s.T), append(r[k].values, v)
 		}
 	}
 	return r, nil
 }
 
 func (s *series) valuesIn(start, end int64) []float64 {
-	from, _ := slices.BinarySearch(s.t, start)
-	to, _ := slices.BinarySearch(s.t, end)
-	return s.v[from:max(from, to)]
+	from, _ := slices.BinarySearch(s.times, start)
+	to, _ := slices.BinarySearch(s.times, end)
+	return s.values[from:max(from, to)]
 }
 
 // Names finds the metric whose peak in an interval rose most over the preceding baseline. It returns the cause of
@@ -63,7 +63,7 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 	for _, k := range slices.SortedFunc(maps.Keys(r), func(a, b seriesKey) int {
 		return strings.Compare(a.node+" "+a.source+" "+a.name, b.node+" "+b.source+" "+b.name)
 	}) {
-		before := r[k].valuesIn(start-cleanLength, start)
+		before := r[k].valuesIn(start-faultFreeIntervalNanos, start)
 		now := r[k].valuesIn(start, end)
 		if len(before) < 4 || len(now) == 0 || k.node == "host" {
 			continue

@@ -38,17 +38,17 @@ var causeSetups = []causeSetup{
 	{Cause{Name: "hot row", Culprit: run.CulpritHotKey}, []string{postgres}, func(d paramSource, s *scenarioDraft) {
 		s.resources = "{disk: {latency: 3ms}}"
 		s.rate = 250
-		s.reads = 20
+		s.readPercent = 20
 		s.clients = 16
-		s.load = fmt.Sprintf("{at: 0s, for: 4s, keys: {hot: %d%%}}", d.count(70, 99))
+		s.load = fmt.Sprintf("{at: 0s, for: 4s, keys: {hot: %d%%}}", d.interpolateInt(70, 99))
 	}},
 	{Cause{Name: "larger values", Culprit: run.CulpritLargeValues}, nil, func(d paramSource, s *scenarioDraft) {
 		s.rate = 150
-		s.load = fmt.Sprintf("{at: 0s, for: 4s, value: %dKiB}", d.count(64, 512))
+		s.load = fmt.Sprintf("{at: 0s, for: 4s, value: %dKiB}", d.interpolateInt(64, 512))
 	}},
 	{Cause{Name: "maintenance", Culprit: run.CulpritBackground}, Targets, func(d paramSource, s *scenarioDraft) {
-		s.keys = d.count(1500, 3000)
-		s.value = 32 << 10
+		s.keyCount = d.interpolateInt(1500, 3000)
+		s.valueBytes = 32 << 10
 		s.preload = true
 		s.rate = 80
 		s.action = map[string]string{
@@ -61,11 +61,11 @@ var causeSetups = []causeSetup{
 		Cause{Name: "frequent snapshots", Culprit: run.CulpritBackground, Throughout: true},
 		[]string{kvserver},
 		func(d paramSource, s *scenarioDraft) {
-			s.keys = d.count(2000, 4000)
-			s.value = 32 << 10
+			s.keyCount = d.interpolateInt(2000, 4000)
+			s.valueBytes = 32 << 10
 			s.preload = true
 			s.rate = 200
-			s.reads = 20
+			s.readPercent = 20
 			s.config["snapshot_threshold"] = "600"
 			s.config["snapshot_interval"] = "1s"
 			s.baseline = 10 * time.Second
@@ -77,7 +77,7 @@ var causeSetups = []causeSetup{
 		func(d paramSource, s *scenarioDraft) {
 			s.rate = 400
 			s.action = "leader.move: {}"
-			s.resources = "{disk: {latency: " + d.ms(1, 10) + "}}" // an election writes the new term to disk
+			s.resources = "{disk: {latency: " + d.millis(1, 10) + "}}" // an election writes the new term to disk
 		},
 	},
 	{
@@ -85,8 +85,8 @@ var causeSetups = []causeSetup{
 		Targets,
 		func(d paramSource, s *scenarioDraft) {
 			s.nodes = 1
-			s.keys = d.count(2000, 4000)
-			s.value = 32 << 10
+			s.keyCount = d.interpolateInt(2000, 4000)
+			s.valueBytes = 32 << 10
 			s.preload = true
 			s.rate = 80
 			s.faults = []string{"{at: 0s, for: 3s, process.kill: {on: leader, restart: 1ms}}"}
@@ -96,9 +96,9 @@ var causeSetups = []causeSetup{
 		Cause{Name: "quota", Culprit: run.CulpritRefused, Throughout: true},
 		[]string{etcd},
 		func(d paramSource, s *scenarioDraft) {
-			s.config["quota"] = fmt.Sprintf("%dMiB", d.count(6, 2))
-			s.value = 16 << 10
-			s.reads = 30
+			s.config["quota"] = fmt.Sprintf("%dMiB", d.interpolateInt(6, 2))
+			s.valueBytes = 16 << 10
+			s.readPercent = 30
 			s.rate = 200
 		},
 	},
@@ -110,28 +110,28 @@ var causeSetups = []causeSetup{
 		Cause{Name: "distant nodes", Culprit: run.CulpritNetwork, Throughout: true},
 		nil,
 		func(d paramSource, s *scenarioDraft) {
-			s.network = "{delays: [{between: all, delay: " + d.ms(3, 50) + "}]}"
+			s.network = "{delays: [{between: all, delay: " + d.millis(3, 50) + "}]}"
 		},
 	},
 	{
 		Cause{Name: "distant clients", Culprit: run.CulpritNetwork, Throughout: true},
 		nil,
 		func(d paramSource, s *scenarioDraft) {
-			s.network = "{delays: [{between: [client, all], delay: " + d.ms(3, 30) + "}]}"
+			s.network = "{delays: [{between: [client, all], delay: " + d.millis(3, 30) + "}]}"
 		},
 	},
 	{
 		Cause{Name: "slow volume", Culprit: run.CulpritDisk, Throughout: true},
 		nil,
 		func(d paramSource, s *scenarioDraft) {
-			s.resources = "{disk: {latency: " + d.ms(4, 30) + "}}"
+			s.resources = "{disk: {latency: " + d.millis(4, 30) + "}}"
 		},
 	},
 	{
 		Cause{Name: "few IOPS", Culprit: run.CulpritDisk, Throughout: true},
 		[]string{kvserver, etcd},
 		func(d paramSource, s *scenarioDraft) {
-			s.resources = fmt.Sprintf("{disk: {iops: %d}}", d.count(200, 60))
+			s.resources = fmt.Sprintf("{disk: {iops: %d}}", d.interpolateInt(200, 60))
 		},
 	},
 	{
@@ -139,7 +139,7 @@ var causeSetups = []causeSetup{
 		[]string{kvserver, etcd},
 		func(d paramSource, s *scenarioDraft) {
 			s.rate = 500
-			s.resources = fmt.Sprintf("{cpu: %dm}", d.count(120, 60))
+			s.resources = fmt.Sprintf("{cpu: %dm}", d.interpolateInt(120, 60))
 		},
 	},
 	{
@@ -151,9 +151,9 @@ var causeSetups = []causeSetup{
 		Cause{Name: "large values", Culprit: run.CulpritLargeValues, Throughout: true},
 		nil,
 		func(d paramSource, s *scenarioDraft) {
-			s.keys = 100
+			s.keyCount = 100
 			s.rate = 100
-			s.value = d.count(256, 768) << 10
+			s.valueBytes = d.interpolateInt(256, 768) << 10
 		},
 	},
 	{
@@ -162,7 +162,7 @@ var causeSetups = []causeSetup{
 		func(d paramSource, s *scenarioDraft) {
 			s.rate = 300
 			s.config["codec"] = "xml"
-			s.config["codec_fields"] = fmt.Sprint(d.count(80, 200))
+			s.config["codec_fields"] = fmt.Sprint(d.interpolateInt(80, 200))
 		},
 	},
 }
@@ -170,6 +170,6 @@ var causeSetups = []causeSetup{
 // overloadRate returns a request rate above what the target serves on two CPUs, and caps the value size. On a faster
 // host this rate does not slow down clients.
 func overloadRate(d paramSource, s *scenarioDraft) int {
-	s.value = min(s.value, 512)
-	return int(d.between(1, 1.5) * map[string]float64{kvserver: 35000, etcd: 7000, postgres: 5000}[s.target])
+	s.valueBytes = min(s.valueBytes, 512)
+	return int(d.interpolate(1, 1.5) * map[string]float64{kvserver: 35000, etcd: 7000, postgres: 5000}[s.target])
 }

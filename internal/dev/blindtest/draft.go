@@ -56,13 +56,13 @@ type scenarioDraft struct {
 	seed               uint64
 	nodes              int
 	config             map[string]string
-	cache              bool
+	hasCache           bool
 	resources, network string
 
-	keys, value, reads int // number of keys, value size in bytes, and share of reads in percent
-	dist               string
-	preload            bool
-	rate, clients      int
+	keyCount, valueBytes, readPercent int // number of keys, value size in bytes, and share of reads in percent
+	keyDistribution                   string
+	preload                           bool
+	rate, clients                     int
 
 	warmup, baseline, recovery time.Duration
 	faults                     []string
@@ -70,7 +70,7 @@ type scenarioDraft struct {
 }
 
 // toYAML returns the scenario file.
-func (s *scenarioDraft) source() []byte {
+func (s *scenarioDraft) toYAML() []byte {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("version: 1\nname: %s\nseed: %d\ntarget:", s.name, s.seed)
@@ -89,7 +89,7 @@ func (s *scenarioDraft) source() []byte {
 	for _, k := range slices.Sorted(maps.Keys(s.config)) {
 		line("    %s: %q", k, s.config[k])
 	}
-	if s.cache {
+	if s.hasCache {
 		line("  downstream: {timeout: 500ms, retries: 1}")
 	}
 	if s.resources != "" {
@@ -98,8 +98,8 @@ func (s *scenarioDraft) source() []byte {
 	if s.network != "" {
 		line("network: %s", s.network)
 	}
-	line("workload:\n  keys: {count: %d, dist: %s, preload: %t}", s.keys, cmp.Or(s.dist, "uniform"), s.preload)
-	line("  value: %dB\n  mix: {get: %d%%, put: %d%%}", s.value, s.reads, 100-s.reads)
+	line("workload:\n  keys: {count: %d, dist: %s, preload: %t}", s.keyCount, cmp.Or(s.keyDistribution, "uniform"), s.preload)
+	line("  value: %dB\n  mix: {get: %d%%, put: %d%%}", s.valueBytes, s.readPercent, 100-s.readPercent)
 	line("  load: {rate: %d/s, clients: %d}\n  timeout: 2s", s.rate, s.clients)
 	line("timeline:\n  warmup: %v\n  baseline: %v\n  recovery: %v", s.warmup, s.baseline, s.recovery)
 	if len(s.faults) > 0 {

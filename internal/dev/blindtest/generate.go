@@ -43,15 +43,15 @@ const (
 // spread among the runs with faults, so every prefix is a fair sample. The same options give the same runs.
 func Draw(o Options) (out []Trial) {
 	r := seed.Stream(o.Seed, "blindtest")
-	faults := shuffleBag[template]{all: templates}
+	faults := shuffleBag[faultTemplate]{all: faultTemplates}
 	causes := shuffleBag[targetSetup]{all: targetSetups(o.Targets)}
 	runs := max(1, (o.Faults+o.PerRun-1)/o.PerRun)
 	for i := range runs {
 		if n := (i+1)*o.Faults/runs - i*o.Faults/runs; n > 0 {
-			out = append(out, drawFaults(r, &faults, o.Targets[i%len(o.Targets)], n, o.Pairs))
+			out = append(out, generateFaultRun(r, &faults, o.Targets[i%len(o.Targets)], n, o.Pairs))
 		}
 		for range (i+1)*o.Causes/runs - i*o.Causes/runs {
-			out = append(out, drawCause(r, causes.next(r, func(targetSetup) bool { return true })))
+			out = append(out, generateCauseRun(r, causes.next(r, func(targetSetup) bool { return true })))
 		}
 	}
 	return out
@@ -59,27 +59,27 @@ func Draw(o Options) (out []Trial) {
 
 // A shuffleBag returns its items in random order. It is refilled only when no remaining item fits, so every item is
 // used.
-type shuffleBag[T any] struct{ all, left []T }
+type shuffleBag[T any] struct{ all, remaining []T }
 
 func (b *shuffleBag[T]) next(r *rand.Rand, fits func(T) bool) T {
-	if !slices.ContainsFunc(b.left, fits) {
+	if !slices.ContainsFunc(b.remaining, fits) {
 		more := slices.Clone(b.all)
 		r.Shuffle(len(more), func(i, j int) { more[i], more[j] = more[j], more[i] })
-		b.left = append(b.left, more...)
+		b.remaining = append(b.remaining, more...)
 	}
-	i := slices.IndexFunc(b.left, fits)
-	item := b.left[i]
-	b.left = slices.Delete(b.left, i, i+1)
+	i := slices.IndexFunc(b.remaining, fits)
+	item := b.remaining[i]
+	b.remaining = slices.Delete(b.remaining, i, i+1)
 	return item
 }
 
-// newDraft returns a scenario with a healthy cluster of the named target and a random load.
-func newDraft(r *rand.Rand, name string) *scenarioDraft {
+// newScenarioDraft returns a scenario with a healthy cluster of the named target and a random load.
+func newScenarioDraft(r *rand.Rand, name string) *scenarioDraft {
 	d := paramSource{Rand: r}
 	s := &scenarioDraft{
 		name: "blindtest", target: name, seed: r.Uint64() >> 12, nodes: 3, config: map[string]string{},
-		keys: 100 + r.IntN(900), dist: d.pick("uniform", "zipf"), value: int(64 * math.Pow(64, r.Float64())),
-		reads: 20 + r.IntN(60), rate: int(100 * math.Pow(4, r.Float64())), clients: 64, warmup: 2 * time.Second,
+		keyCount: 100 + r.IntN(900), keyDistribution: d.pick("uniform", "zipf"), valueBytes: int(64 * math.Pow(64, r.Float64())),
+		readPercent: 20 + r.IntN(60), rate: int(100 * math.Pow(4, r.Float64())), clients: 64, warmup: 2 * time.Second,
 	}
 	switch name {
 	case kvserver:
@@ -89,7 +89,7 @@ func newDraft(r *rand.Rand, name string) *scenarioDraft {
 	case postgres: // each client is a process, and so is each connection
 		s.rate = s.rate / 2
 		s.clients = 12
-		s.dist = "uniform"
+		s.keyDistribution = "uniform"
 	default:
 		def, _ := target.Lookup(name)
 		maps.Copy(s.config, def.DurableConfig)
@@ -114,24 +114,24 @@ func targetSetups(targets []string) (out []targetSetup) {
 	return out
 }
 
-func drawCause(r *rand.Rand, p targetSetup) Trial {
-	s := newDraft(r, p.target)
-	s.dist = "uniform"
+func generateCauseRun(r *rand.Rand, p targetSetup) Trial {
+	s := newScenarioDraft(r, p.target)
+	s.keyDistribution = "uniform"
 	s.warmup = time.Second
 	s.baseline = 5 * time.Second
 	if !p.Throughout {
 		s.recovery = 3 * time.Second
 	}
 	p.apply(paramSource{Rand: r, severity: r.Float64()}, s)
-	return Trial{Target: p.target, Source: s.source(), Cause: &p.Cause}
+	return Trial{Target: p.target, Source: s.toYAML(), Cause: &p.Cause}
 }
 
-func drawFaults(r *rand.Rand, b *shuffleBag[template], name string, cases int, pairs float64) Trial {
-	s := newDraft(r, name)
+func generateFaultRun(r *rand.Rand, b *shuffleBag[faultTemplate], name string, cases int, pairs float64) Trial {
+	s := newScenarioDraft(r, name)
 	t := Trial{Target: name}
 	s.baseline = 2 * turns.Calm
 	s.recovery = turns.Calm + 2*time.Second
-	s.cache = name == kvserver && r.IntN(2) == 0
+	s.hasCache = name == kvserver && r.IntN(2) == 0
 	switch { // on two CPUs, five nodes or a busy host leave little headroom
 	case name == kvserver && r.IntN(3) == 0:
 		s.nodes = 5
@@ -142,15 +142,15 @@ func drawFaults(r *rand.Rand, b *shuffleBag[template], name string, cases int, p
 	k, _ := target.Named(name)
 	at := time.Duration(0)
 	for i := range cases {
-		fits := func(w template) bool {
+		fits := func(w faultTemplate) bool {
 			f, _ := plan.KindNamed(w.kind)
-			return (!w.mustBeLast || i == cases-1) && (w.onlyOn != "cache" || s.cache) &&
+			return (!w.mustBeLast || i == cases-1) && (w.onlyOn != "cache" || s.hasCache) &&
 				(f.Asks == "" || k.Serves(f.Asks))
 		}
-		drawn := []template{b.next(r, fits)}
-		if r.Float64() < pairs && pairable(drawn[0]) {
-			drawn = append(drawn, b.next(r, func(w template) bool {
-				return fits(w) && pairable(w) && w.culprits[0] != drawn[0].culprits[0]
+		drawn := []faultTemplate{b.next(r, fits)}
+		if r.Float64() < pairs && canPair(drawn[0]) {
+			drawn = append(drawn, b.next(r, func(w faultTemplate) bool {
+				return fits(w) && canPair(w) && w.culprits[0] != drawn[0].culprits[0]
 			}))
 		}
 		at += time.Duration(r.IntN(1000)) * time.Millisecond
@@ -160,24 +160,24 @@ func drawFaults(r *rand.Rand, b *shuffleBag[template], name string, cases int, p
 			at += time.Duration(j) * pairOffset
 			s.faults = append(s.faults,
 				fmt.Sprintf("{at: %dms, for: %dms, %s}", at.Milliseconds(), length.Milliseconds(),
-					drawFault(r, s, w)))
+					generateFault(r, s, w)))
 			kinds = append(kinds, w.kind)
 		}
 		at = turns.Next(at+length, kinds...)
 	}
-	t.Source = s.source()
+	t.Source = s.toYAML()
 	return t
 }
 
 // canPair reports whether a fault can be verified and diagnosed while another fault is active.
-func pairable(w template) bool {
+func canPair(w faultTemplate) bool {
 	return len(w.culprits) == 1 && !w.mustBeLast && !slices.Equal(w.culprits, downCulprits) && w.kind != "net.partition"
 }
 
 // generateFault returns the YAML for a random fault's kind, place and parameters. It prefers the leader, because a
 // quorum masks most faults of one follower.
-func drawFault(r *rand.Rand, s *scenarioDraft, w template) string {
-	d := paramSource{r, minSeverity + (1-minSeverity)*r.Float64(), float64((100-s.reads)*s.rate*(s.value+200)) / 100}
+func generateFault(r *rand.Rand, s *scenarioDraft, w faultTemplate) string {
+	d := paramSource{r, minSeverity + (1-minSeverity)*r.Float64(), float64((100-s.readPercent)*s.rate*(s.valueBytes+200)) / 100}
 	role := d.pick("leader", "leader", "leader", "follower")
 	k, _ := plan.KindNamed(w.kind)
 	var place string

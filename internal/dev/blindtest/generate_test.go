@@ -10,7 +10,7 @@ import (
 	"brownout/scenarios"
 )
 
-func TestGeneratesValidTrialsForEveryFaultAndCause(t *testing.T) {
+func TestGeneratesValidScenariosForEveryFaultAndCauseOfSlowness(t *testing.T) {
 	o := Options{Seed: 1, Faults: 280, PerRun: 8, Pairs: 0.1, Causes: len(targetSetups(Targets)), Targets: Targets}
 	trials := Draw(o)
 	if !reflect.DeepEqual(trials, Draw(o)) {

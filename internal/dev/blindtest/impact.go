@@ -18,11 +18,11 @@ type clientStats struct {
 	ops             []history.Op // sorted by the time at which they were due
 	baseline        [][2]int64
 	baselineMetrics []map[string]float64 // the metrics of each baseline interval
-	spread          map[string]float64   // the variation of each metric among the baseline intervals, as a factor
+	noiseFactors    map[string]float64   // the variation of each metric among the baseline intervals, as a factor
 }
 
 func newClientStats(all []history.Op, baseline [][2]int64) *clientStats {
-	c := &clientStats{baseline: baseline, spread: map[string]float64{}}
+	c := &clientStats{baseline: baseline, noiseFactors: map[string]float64{}}
 	for _, o := range all {
 		if o.Phase == "" {
 			c.ops = append(c.ops, o)
@@ -39,7 +39,7 @@ func newClientStats(all []history.Op, baseline [][2]int64) *clientStats {
 		}
 	}
 	for name, d := range deviations {
-		c.spread[name] = min(math.Exp(minSigmas*madToStdDev*stats.Median(d)), maxSpread)
+		c.noiseFactors[name] = min(math.Exp(minSigmas*madToStdDev*stats.Median(d)), maxNoiseFactor)
 	}
 	return c
 }
@@ -76,17 +76,17 @@ func (c *clientStats) degradationAt(now map[string]float64, t int64, skip int) m
 // metrics returns the latency quantiles and the throughput of the operations that were due in an interval. The
 // throughput is the share of these operations that succeeded in time.
 func (c *clientStats) metrics(start, end int64) map[string]float64 {
-	hists := map[string]*stats.Hist{reads: {}, writes: {}}
+	hists := map[string]*stats.Hist{readOp: {}, writeOp: {}}
 	due := 0
 	ok := 0
 	for _, o := range c.opsDueIn(start, end) {
-		kind := writes
+		kind := writeOp
 		if o.Kind == history.Get {
-			kind = reads
+			kind = readOp
 		}
 		hists[kind].Record(o.Return - o.Due)
 		due++
-		ok += btoi(o.Outcome == history.OK && o.Return <= end+second/10)
+		ok += btoi(o.Outcome == history.OK && o.Return <= end+secondNanos/10)
 	}
 	out := map[string]float64{}
 	for kind, h := range hists {
@@ -124,12 +124,12 @@ func degradation(now map[string]float64, before []map[string]float64) map[string
 }
 
 // measureImpact measures the client impact in an interval by comparing it with the nearby baseline intervals.
-func (c *clientStats) effect(start, end int64) Effect {
+func (c *clientStats) measureImpact(start, end int64) Effect {
 	e := Effect{Lost: map[string]float64{}}
 	i := slices.IndexFunc(c.baseline, func(s [2]int64) bool { return s[0] == start && s[1] == end })
 	now := c.metrics(start, end)
 	times := c.degradationAt(now, start, i)
-	for _, kind := range []string{reads, writes} {
+	for _, kind := range []string{readOp, writeOp} {
 		if factor, ok := times["p50("+kind+")"]; ok {
 			e.Lost[kind] = max(0, now["p50("+kind+")"]*(1-1/factor))
 		}
@@ -137,9 +137,9 @@ func (c *clientStats) effect(start, end int64) Effect {
 	for _, name := range slices.Sorted(maps.Keys(times)) {
 		e.Known = true
 		factor := times[name]
-		limit := max(minImpactFactor, c.spread[name])
+		limit := max(minImpactFactor, c.noiseFactors[name])
 		if name == "throughput" {
-			limit = max(1/(2-minImpactFactor), c.spread[name]) // 30 % less throughput
+			limit = max(1/(2-minImpactFactor), c.noiseFactors[name]) // 30 % less throughput
 		} else {
 			e.Slow = max(e.Slow, factor)
 		}
@@ -155,7 +155,7 @@ func (c *clientStats) effect(start, end int64) Effect {
 // hasStall reports whether the mean latency of some second of an interval exceeded [stallFactor] times that of the
 // baseline's median second. Unlike measureImpact, it needs no other interval to compare with. It also ignores the
 // variation among baseline intervals, which a stall itself would inflate.
-func (c *clientStats) stalled(start, end int64) bool {
+func (c *clientStats) hasStall(start, end int64) bool {
 	var baselineMeans []float64
 	for _, s := range c.baseline {
 		baselineMeans = append(baselineMeans, c.meansBySecond(s[0], s[1])...)
@@ -165,8 +165,8 @@ func (c *clientStats) stalled(start, end int64) bool {
 }
 
 func (c *clientStats) meansBySecond(start, end int64) (means []float64) {
-	for at := start; at+second <= end; at += second {
-		ops := c.opsDueIn(at, at+second)
+	for at := start; at+secondNanos <= end; at += secondNanos {
+		ops := c.opsDueIn(at, at+secondNanos)
 		sum := 0.0
 		for _, o := range ops {
 			sum += float64(o.Return - o.Due)
@@ -192,9 +192,9 @@ type CauseCase struct {
 // newCauseCase returns the case to score for a cause, or nil if its client impact is too small to distinguish from
 // noise. A short run has too few baseline intervals to estimate the noise, so the limits are fixed at several times a
 // healthy cluster's latency.
-func (c *clientStats) causeCase(cause Cause, start, end int64) *CauseCase {
+func (c *clientStats) newCauseCase(cause Cause, start, end int64) *CauseCase {
 	if !cause.Throughout {
-		e := c.effect(start, end)
+		e := c.measureImpact(start, end)
 		if !e.Felt || (strings.HasPrefix(e.What, "p50") && e.Times < 2) ||
 			(strings.HasPrefix(e.What, "p99") && e.Times < 4) {
 			return nil

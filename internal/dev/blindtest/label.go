@@ -72,20 +72,20 @@ type Labels struct {
 }
 
 const (
-	second            = int64(1e9)
-	cleanLength       = int64(turns.Stretch)
-	recoveryMargin    = 2 * second     // how long a fault may still affect clients after it has healed
-	minImpactInterval = 3 * second / 2 // shortest interval in which client impact can be measured
-	minImpactFactor   = 1.3            // smallest factor of degradation that counts as client impact
-	minSigmas         = 3              // standard deviations of the baseline that a change must also exceed
+	secondNanos            = int64(1e9)
+	faultFreeIntervalNanos = int64(turns.Stretch)
+	recoveryMargin         = 2 * secondNanos     // how long a fault may still affect clients after it has healed
+	minImpactInterval      = 3 * secondNanos / 2 // shortest interval in which client impact can be measured
+	minImpactFactor        = 1.3                 // smallest factor of degradation that counts as client impact
+	minSigmas              = 3                   // standard deviations of the baseline that a change must also exceed
 	// factor of degradation that always counts as impact, however noisy the baseline is
-	maxSpread = 10
+	maxNoiseFactor = 10
 	// a second whose mean latency is this many times the typical value counts as a stall
 	stallFactor     = 5
 	nearbyIntervals = 3      // number of baseline intervals on each side that an interval is compared with
 	madToStdDev     = 1.4826 // converts a median absolute deviation to a standard deviation
-	reads           = "get"
-	writes          = "put"
+	readOp          = "get"
+	writeOp         = "put"
 )
 
 // Label reads the ground truth from a run's plan, events and history. It must be called after the diagnosis.
@@ -122,12 +122,12 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	case cause.Name != "":
 		truths = []Truth{{Start: phaseStart(p.Phases, "fault"), End: end}}
 	default:
-		truths, l.No = truthsOf(&p, events)
+		truths, l.No = injectedFaults(&p, events)
 	}
-	c := newClientStats(ops, cleanIntervals(truths, baselineStart, end))
-	l.Spread = c.spread
+	c := newClientStats(ops, faultFreeIntervals(truths, baselineStart, end))
+	l.Spread = c.noiseFactors
 	if cause.Name != "" {
-		l.Cause = c.causeCase(cause, truths[0].Start, cmp.Or(phaseStart(p.Phases, "recovery"), end))
+		l.Cause = c.newCauseCase(cause, truths[0].Start, cmp.Or(phaseStart(p.Phases, "recovery"), end))
 		if l.Cause == nil {
 			l.No = append(l.No, cause.Name+": too little client impact")
 		}
@@ -141,11 +141,11 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 			l.Busy++
 			continue
 		}
-		effect := c.effect(s[0], s[1])
-		effect.Felt = effect.Felt || c.stalled(s[0], s[1])
+		effect := c.measureImpact(s[0], s[1])
+		effect.Felt = effect.Felt || c.hasStall(s[0], s[1])
 		l.Clean = append(l.Clean, Clean{dir, s[0], s[1], effect})
 	}
-	for _, faultCase := range casesOf(dir, truths, c) {
+	for _, faultCase := range groupIntoCases(dir, truths, c) {
 		if busy.Busy(faultCase.Start, faultCase.End) {
 			l.Busy++
 			continue
@@ -168,8 +168,8 @@ func phaseStart(phases []plan.Phase, name string) int64 {
 // injectedFaults returns the faults that were active, sorted by start time, and the reasons for excluding some from
 // scoring. An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a [Truth] without a
 // culprit.
-func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, excluded []string) {
-	leader := leaderAt(events)
+func injectedFaults(p *plan.Plan, events []run.Event) (out []Truth, excluded []string) {
+	leader := leaderLookup(events)
 	for _, f := range p.Faults {
 		t := Truth{Fault: f.ID, Kind: f.Kind, Dose: f.Params, Severity: formatParams(f.Params)}
 		w, _ := templateOf(f, p.Target.Kind)
@@ -222,7 +222,7 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, excluded []string)
 		}
 		until := nextReadyTime(events[i:], e.Node, int64(p.Phases[len(p.Phases)-1].End))
 		if j := slices.IndexFunc(out, func(t Truth) bool {
-			return t.Start-onsetTolerance <= e.T && e.T <= t.End && t.accepts(run.CulpritDown)
+			return t.Start-onsetTolerance <= e.T && e.T <= t.End && t.acceptsCulprit(run.CulpritDown)
 		}); j >= 0 { // the fault lasts until its node serves again
 			out[j].End = max(out[j].End, until)
 			continue
@@ -300,7 +300,7 @@ func roleOf(nodes []string, leader string) string {
 }
 
 // leaderLookup returns a function that returns the leader at a given time.
-func leaderAt(events []run.Event) func(int64) string {
+func leaderLookup(events []run.Event) func(int64) string {
 	return func(t int64) (name string) {
 		for _, e := range events {
 			// a leader that briefly does not respond remains the leader
@@ -314,13 +314,13 @@ func leaderAt(events []run.Event) func(int64) string {
 
 // faultFreeIntervals divides the fault-free time between start and end into intervals of faultFreeIntervalNanos. It
 // fits as many as possible before each fault, counting back from the fault's start.
-func cleanIntervals(truths []Truth, start, end int64) (out [][2]int64) {
+func faultFreeIntervals(truths []Truth, start, end int64) (out [][2]int64) {
 	free := start
 	cut := func(until int64) {
 		var some [][2]int64
-		for until-cleanLength >= free {
-			some = append(some, [2]int64{until - cleanLength, until})
-			until -= cleanLength
+		for until-faultFreeIntervalNanos >= free {
+			some = append(some, [2]int64{until - faultFreeIntervalNanos, until})
+			until -= faultFreeIntervalNanos
 		}
 		slices.Reverse(some)
 		out = append(out, some...)
@@ -335,7 +335,7 @@ func cleanIntervals(truths []Truth, start, end int64) (out [][2]int64) {
 
 // groupIntoCases groups overlapping faults into cases, and measures their client impact. It drops a case that includes
 // a fault that is excluded from scoring.
-func casesOf(dir string, truths []Truth, c *clientStats) (out []Case) {
+func groupIntoCases(dir string, truths []Truth, c *clientStats) (out []Case) {
 	for i := 0; i < len(truths); {
 		group := Case{Dir: dir, Start: truths[i].Start, End: truths[i].End}
 		for ; i < len(truths) && truths[i].Start < group.End; i++ {
@@ -345,7 +345,7 @@ func casesOf(dir string, truths []Truth, c *clientStats) (out []Case) {
 		if slices.ContainsFunc(group.Truths, func(t Truth) bool { return t.Culprit == "" }) {
 			continue
 		}
-		group.Effect = c.effect(group.Start, group.End)
+		group.Effect = c.measureImpact(group.Start, group.End)
 		for j := range group.Truths {
 			t := &group.Truths[j]
 			from, to := t.Start, t.End
@@ -359,7 +359,7 @@ func casesOf(dir string, truths []Truth, c *clientStats) (out []Case) {
 				}
 			}
 			if to-from >= minImpactInterval {
-				t.Effect = c.effect(from, to)
+				t.Effect = c.measureImpact(from, to)
 			}
 		}
 		out = append(out, group)

@@ -14,14 +14,14 @@ import (
 // latency. An operation that takes a second or more has an unknown outcome.
 func generateOps(slower func(due int64, kind history.Kind) float64) (ops []history.Op) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for due := int64(0); due < 60*second; due += 4e6 {
+	for due := int64(0); due < 60*secondNanos; due += 4e6 {
 		kind := history.Put
 		if r.IntN(2) == 0 {
 			kind = history.Get
 		}
 		took := int64((1e6 + 1e6*r.ExpFloat64()) * slower(due, kind))
 		o := history.Op{Kind: kind, Outcome: history.OK, Due: due, Return: due + took}
-		if took >= second {
+		if took >= secondNanos {
 			o.Outcome = history.Unknown
 		}
 		ops = append(ops, o)
@@ -29,8 +29,8 @@ func generateOps(slower func(due int64, kind history.Kind) float64) (ops []histo
 	return ops
 }
 
-func TestEffectDetectsClientImpact(t *testing.T) {
-	fault := func(due int64) bool { return due >= 40*second && due < 45*second }
+func TestClientImpactIsDetectedOnlyAboveBaselineNoise(t *testing.T) {
+	fault := func(due int64) bool { return due >= 40*secondNanos && due < 45*secondNanos }
 	for _, tt := range []struct {
 		name   string
 		slower func(due int64, kind history.Kind) float64
@@ -45,32 +45,32 @@ func TestEffectDetectsClientImpact(t *testing.T) {
 			return 1 + 30*float64(btoi(fault(due) && kind == history.Get && due/4e6%25 == 0))
 		}, "p99(get)"},
 		{"a host that gets slower meanwhile, and stays so", func(due int64, _ history.Kind) float64 {
-			return 1 + 0.8*float64(btoi(due >= 38*second))
+			return 1 + 0.8*float64(btoi(due >= 38*secondNanos))
 		}, ""},
 		{"slow all the time is usual", func(int64, history.Kind) float64 { return 20 }, ""},
 	} {
-		calm := cleanIntervals([]Truth{{Start: 40 * second, End: 45 * second}}, 4*second, 60*second)
-		got := newClientStats(generateOps(tt.slower), calm).effect(40*second, 45*second)
+		calm := faultFreeIntervals([]Truth{{Start: 40 * secondNanos, End: 45 * secondNanos}}, 4*secondNanos, 60*secondNanos)
+		got := newClientStats(generateOps(tt.slower), calm).measureImpact(40*secondNanos, 45*secondNanos)
 		if !got.Known || got.Felt != (tt.want != "") || (tt.want != "" && got.What != tt.want) {
 			t.Errorf("%s: %+v, want %q", tt.name, got, tt.want)
 		}
 	}
 }
 
-func TestStallIsDetectedInTheOnlyCleanInterval(t *testing.T) {
+func TestStallIsDetectedWithOnlyOneBaselineInterval(t *testing.T) {
 	for factor, want := range map[float64]bool{1: false, 3: false, 100: true} {
 		c := newClientStats(generateOps(func(due int64, _ history.Kind) float64 {
-			return 1 + (factor-1)*float64(btoi(due >= 3*second && due < 3*second+second/2))
-		}), [][2]int64{{2 * second, 6 * second}})
-		if got := c.stalled(2*second, 6*second); got != want {
+			return 1 + (factor-1)*float64(btoi(due >= 3*secondNanos && due < 3*secondNanos+secondNanos/2))
+		}), [][2]int64{{2 * secondNanos, 6 * secondNanos}})
+		if got := c.hasStall(2*secondNanos, 6*secondNanos); got != want {
 			t.Errorf("half a second at %v times the latency: stalled is %v", factor, got)
 		}
 	}
 }
 
-func TestCleanIntervalsExcludeFaults(t *testing.T) {
-	got := cleanIntervals([]Truth{{Start: 14 * second, End: 19 * second}, {Start: 16 * second, End: 21 * second}, {Start: 26 * second, End: 30 * second}}, 4*second, 41*second)
-	want := [][2]int64{{6 * second, 10 * second}, {10 * second, 14 * second}, {33 * second, 37 * second}, {37 * second, 41 * second}}
+func TestBaselineIntervalsExcludeFaultsAndTheirRecovery(t *testing.T) {
+	got := faultFreeIntervals([]Truth{{Start: 14 * secondNanos, End: 19 * secondNanos}, {Start: 16 * secondNanos, End: 21 * secondNanos}, {Start: 26 * secondNanos, End: 30 * secondNanos}}, 4*secondNanos, 41*secondNanos)
+	want := [][2]int64{{6 * secondNanos, 10 * secondNanos}, {10 * secondNanos, 14 * secondNanos}, {33 * secondNanos, 37 * secondNanos}, {37 * secondNanos, 41 * secondNanos}}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -78,10 +78,10 @@ func TestCleanIntervalsExcludeFaults(t *testing.T) {
 
 func TestImpactOfOverlappingFaultsIsMeasuredSeparately(t *testing.T) {
 	slower := func(due int64, _ history.Kind) float64 {
-		return 1 + 9*float64(btoi(due >= 40*second && due < 45*second))
+		return 1 + 9*float64(btoi(due >= 40*secondNanos && due < 45*secondNanos))
 	}
-	truths := []Truth{{Culprit: "disk", Start: 40 * second, End: 45 * second}, {Culprit: "cpu", Start: 42 * second, End: 47 * second}}
-	cases := casesOf("", truths, newClientStats(generateOps(slower), cleanIntervals(truths, 4*second, 60*second)))
+	truths := []Truth{{Culprit: "disk", Start: 40 * secondNanos, End: 45 * secondNanos}, {Culprit: "cpu", Start: 42 * secondNanos, End: 47 * secondNanos}}
+	cases := groupIntoCases("", truths, newClientStats(generateOps(slower), faultFreeIntervals(truths, 4*secondNanos, 60*secondNanos)))
 	if len(cases) != 1 || !cases[0].Effect.Felt || !cases[0].Truths[0].Effect.Felt || cases[0].Truths[1].Effect.Felt ||
 		!cases[0].Truths[1].Effect.Known {
 		t.Errorf("%+v; want one case in which only the first fault is felt", cases)
@@ -93,26 +93,26 @@ func TestImpactOfOverlappingFaultsIsMeasuredSeparately(t *testing.T) {
 func TestUnexpectedNodeDowntimeIsExcludedFromScoring(t *testing.T) {
 	p := &plan.Plan{Phases: []plan.Phase{{Name: "baseline", End: 60e9}}}
 	ended := func(expected bool) run.Event {
-		return run.Event{T: 20 * second, Type: run.NodeExited, Node: "n3", Data: run.Pack(run.ExitData{Expected: expected, Code: 2})}
+		return run.Event{T: 20 * secondNanos, Type: run.NodeExited, Node: "n3", Data: run.Pack(run.ExitData{Expected: expected, Code: 2})}
 	}
-	ready := run.Event{T: 30 * second, Type: run.NodeReady, Node: "n3"}
+	ready := run.Event{T: 30 * secondNanos, Type: run.NodeReady, Node: "n3"}
 	for _, tt := range []struct {
 		name   string
 		events []run.Event
 		until  int64 // end of the excluded time; 0 if nothing is excluded
 	}{
 		{"killed by a fault", []run.Event{ended(true), ready}, 0},
-		{"ended by itself", []run.Event{ended(false), ready}, 30 * second},
-		{"never came back", []run.Event{ended(false)}, 60 * second},
+		{"ended by itself", []run.Event{ended(false), ready}, 30 * secondNanos},
+		{"never came back", []run.Event{ended(false)}, 60 * secondNanos},
 	} {
-		out, no := truthsOf(p, tt.events)
+		out, no := injectedFaults(p, tt.events)
 		if tt.until == 0 {
 			if len(out)+len(no) > 0 {
 				t.Errorf("%s: %+v, %q; want nothing left out", tt.name, out, no)
 			}
 			continue
 		}
-		if len(out) != 1 || len(no) != 1 || out[0].Start != 20*second || out[0].End != tt.until ||
+		if len(out) != 1 || len(no) != 1 || out[0].Start != 20*secondNanos || out[0].End != tt.until ||
 			out[0].Culprit != "" {
 			t.Errorf("%s: %+v, %q; want no case from 20 s to %d ns", tt.name, out, no, tt.until)
 		}

@@ -26,11 +26,11 @@ const (
 // Again diagnoses recorded runs, and prints the scores of the diagnoses. With a nil diagnose it prints only the faults
 // and the score of the comparison method, BARO.
 func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
-	var glass, black, rival Score
+	var allSignals, blackBox, baro Score
 	var all []Labels
 	var errs []error
 	for _, dir := range dirs {
-		l, err := scoreRun(dir, diagnose, &glass, &black, &rival)
+		l, err := scoreRun(dir, diagnose, &allSignals, &blackBox, &baro)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", dir, err))
 			continue
@@ -39,14 +39,14 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 	}
 	PrintDoses(out, all)
 	if diagnose != nil {
-		glass.Print(out, "With all signals")
-		black.Print(out, "Black box: without the target's own metrics and traces")
+		allSignals.Print(out, "With all signals")
+		blackBox.Print(out, "Black box: without the target's own metrics and traces")
 	}
-	rival.Print(out, "BARO, which is given the fault's time and always names a culprit")
+	baro.Print(out, "BARO, which is given the fault's time and always names a culprit")
 	for _, s := range []struct {
 		title string
 		of    Score
-	}{{"all signals", glass}, {"black box", black}} {
+	}{{"all signals", allSignals}, {"black box", blackBox}} {
 		for _, w := range s.of.Wrong {
 			fmt.Fprintf(out, "\nwrong with %s: %s\n", s.title, w)
 		}
@@ -56,7 +56,7 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 
 // scoreRun diagnoses the run in dir and writes the diagnoses there. It adds the run to the scores for the diagnosis
 // with all signals, the black-box diagnosis and BARO.
-func scoreRun(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, error) {
+func scoreRun(dir string, diagnose Diagnose, allSignals, blackBox, baro *Score) (Labels, error) {
 	fsys := os.DirFS(dir)
 	diagnoses := map[string]run.Diagnosis{}
 	for _, name := range []string{GlassFile, BlackFile} {
@@ -81,8 +81,8 @@ func scoreRun(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels
 		return l, err
 	}
 	if diagnose != nil {
-		glass.Add(l, diagnoses[GlassFile])
-		black.Add(l, diagnoses[BlackFile])
+		allSignals.Add(l, diagnoses[GlassFile])
+		blackBox.Add(l, diagnoses[BlackFile])
 	}
 	r, err := NewRival(fsys)
 	if err != nil {
@@ -90,6 +90,6 @@ func scoreRun(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels
 	}
 	injected := l // BARO needs a fault's start time, so it is not scored on other causes
 	injected.Cause = nil
-	rival.Add(injected, r.Diagnosis(l))
+	baro.Add(injected, r.Diagnosis(l))
 	return l, nil
 }

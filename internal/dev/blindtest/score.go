@@ -26,7 +26,7 @@ const (
 
 // onsetTolerance is how long before a fault a slowdown may begin and still be attributed to the fault. It is the width
 // of the time windows that a diagnosis compares.
-const onsetTolerance = second
+const onsetTolerance = secondNanos
 
 // A Score is the accuracy of the diagnoses of some runs.
 type Score struct {
@@ -73,18 +73,18 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 		// Ignore a slowdown that only spills over from before the interval, or that begins in its last second and
 		// continues after it.
 		slowdowns = slices.DeleteFunc(slowdowns, func(t run.SlowTime) bool {
-			return (t.Start < c.Start && t.End < c.Start+second) || (t.End > c.End && t.Start > c.End-second)
+			return (t.Start < c.Start && t.End < c.Start+secondNanos) || (t.End > c.End && t.Start > c.End-secondNanos)
 		})
-		a := answerOf(slowdowns)
+		a := answerFromSlowdowns(slowdowns)
 		if c.Effect.Felt {
 			s.Other.Add(a.suspects != nil)
 			continue
 		}
 		s.Blamed.Add(a.label != answerNone)
-		s.count(rowClean, a.label)
+		s.countInMatrix(rowClean, a.label)
 		s.countByConfidence(a, false)
 		if a.label != answerNone {
-			s.addWrong(l.Dir, c.Start, c.End, "clean", a)
+			s.recordWrongAnswer(l.Dir, c.Start, c.End, "clean", a)
 		}
 	}
 }
@@ -93,24 +93,24 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 // is slow from the start, and otherwise the diagnosed slowdown.
 func (s *Score) addCause(l Labels, d run.Diagnosis) {
 	c := l.Cause
-	a := answerOf(slowdownsOverlapping(d, c.Start-onsetTolerance, c.End))
+	a := answerFromSlowdowns(slowdownsOverlapping(d, c.Start-onsetTolerance, c.End))
 	if c.Throughout {
-		a = bottleneckOf(d)
+		a = answerFromBottleneck(d)
 	}
 	ok := a.label == c.Culprit ||
 		(a.label == c.After && slices.ContainsFunc(a.suspects,
 			func(x run.Suspect) bool { return x.Culprit == c.Culprit }))
-	s.count(c.Name, a.label)
+	s.countInMatrix(c.Name, a.label)
 	s.Causes.Add(ok)
 	s.countByConfidence(a, ok)
-	s.Misled.Add(!ok && a.label != c.After && a.certain())
+	s.Misled.Add(!ok && a.label != c.After && a.isCertain())
 	if !ok {
-		s.addWrong(l.Dir, c.Start, c.End, fmt.Sprintf("%s by %s on %s: %s", c.Culprit, c.Name, l.Target, c.Impact), a)
+		s.recordWrongAnswer(l.Dir, c.Start, c.End, fmt.Sprintf("%s by %s on %s: %s", c.Culprit, c.Name, l.Target, c.Impact), a)
 	}
 }
 
 func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
-	a := answerOf(slow)
+	a := answerFromSlowdowns(slow)
 	withImpact := slices.DeleteFunc(slices.Clone(c.Truths), func(t Truth) bool { return !t.Effect.Felt })
 	switch {
 	case len(c.Truths) > 1 && len(withImpact) < 2: // a fault without client impact cannot be found, so the pair is not scored
@@ -131,24 +131,24 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 		s.Pairs.Add(found == len(c.Truths))
 		s.Either.Add(found > 0)
 		if found < len(c.Truths) {
-			s.addWrong(l.Dir, c.Start, c.End, c.String(), a)
+			s.recordWrongAnswer(l.Dir, c.Start, c.End, c.String(), a)
 		}
 		return
 	case !c.Effect.Felt:
 		ok := a.label == answerNone || a.label == answerHidden
 		s.Unfelt.Add(ok)
-		s.count(rowNoImpact, a.label)
+		s.countInMatrix(rowNoImpact, a.label)
 		if !ok && !c.Truths[0].matches(a.firstSuspect()) {
-			s.addWrong(l.Dir, c.Start, c.End, c.String(), a)
+			s.recordWrongAnswer(l.Dir, c.Start, c.End, c.String(), a)
 		}
 		return
 	}
 	t := c.Truths[0]
-	s.count(t.Culprit, a.label)
-	culprit := t.accepts(a.label)
+	s.countInMatrix(t.Culprit, a.label)
+	culprit := t.acceptsCulprit(a.label)
 	node := culprit && t.matches(a.firstSuspect())
 	group := l.Target
-	s.Misled.Add(!node && a.certain())
+	s.Misled.Add(!node && a.isCertain())
 	s.countByConfidence(a, node)
 	if s.Groups[group] == nil {
 		s.Groups[group] = &Tally{}
@@ -164,7 +164,7 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 			s.Shares = append(s.Shares, *share)
 		}
 	} else {
-		s.addWrong(l.Dir, c.Start, c.End, c.String(), a)
+		s.recordWrongAnswer(l.Dir, c.Start, c.End, c.String(), a)
 	}
 }
 
@@ -181,9 +181,9 @@ func impactShares(faults []Truth) []float64 {
 			sum[kind] += lost
 		}
 	}
-	kind := writes
-	if sum[reads] > sum[writes] {
-		kind = reads
+	kind := writeOp
+	if sum[readOp] > sum[writeOp] {
+		kind = readOp
 	}
 	if sum[kind] == 0 {
 		return nil
@@ -197,7 +197,7 @@ func impactShares(faults []Truth) []float64 {
 
 // countByConfidence counts an answer as right or wrong in the group for its stated confidence. It ignores answers that
 // name no cause or state no confidence.
-func (s *Score) countByConfidence(a answer, right bool) {
+func (s *Score) countByConfidence(a caseAnswer, right bool) {
 	if first := a.firstSuspect(); first.Culprit == a.label && first.Confidence > 0 {
 		level := s.Levels[first.Confidence]
 		level.Add(right)
@@ -205,14 +205,14 @@ func (s *Score) countByConfidence(a answer, right bool) {
 	}
 }
 
-func (s *Score) count(row, column string) {
+func (s *Score) countInMatrix(row, column string) {
 	if s.Matrix[row] == nil {
 		s.Matrix[row] = map[string]int{}
 	}
 	s.Matrix[row][column]++
 }
 
-func (s *Score) addWrong(dir string, start, end int64, truth string, a answer) {
+func (s *Score) recordWrongAnswer(dir string, start, end int64, truth string, a caseAnswer) {
 	text := fmt.Sprintf("%s at %.1f to %.1f s\n    is    %s\n    said  %s", dir, float64(start)/1e9, float64(end)/1e9,
 		truth, a.label)
 	for i, p := range a.suspects {
@@ -236,13 +236,13 @@ func (c Case) String() string {
 	return strings.Join(b, "; and ")
 }
 
-func (t Truth) accepts(culprit string) bool {
+func (t Truth) acceptsCulprit(culprit string) bool {
 	return culprit == t.Culprit || slices.Contains(t.Also, culprit)
 }
 
 // matches reports whether a suspect names a correct culprit and node for this fault.
 func (t Truth) matches(s run.Suspect) bool {
-	return t.accepts(s.Culprit) && (t.Nodes == nil || slices.Contains(t.Nodes, s.Node))
+	return t.acceptsCulprit(s.Culprit) && (t.Nodes == nil || slices.Contains(t.Nodes, s.Node))
 }
 
 // slowdownsOverlapping returns the diagnosed slowdowns that overlap an interval, with the largest overlap first.
@@ -258,23 +258,23 @@ func slowdownsOverlapping(d run.Diagnosis, start, end int64) (out []run.SlowTime
 }
 
 // A caseAnswer is the result of a diagnosis for one scored interval.
-type answer struct {
+type caseAnswer struct {
 	label    string        // the first suspect's culprit, or "none", "hidden" or "unclear"
 	suspects []run.Suspect // the suspects of all slowdowns that overlap the case
 }
 
-func (a answer) firstSuspect() run.Suspect {
+func (a caseAnswer) firstSuspect() run.Suspect {
 	if len(a.suspects) == 0 {
 		return run.Suspect{}
 	}
 	return a.suspects[0]
 }
 
-func answerOf(slow []run.SlowTime) answer {
+func answerFromSlowdowns(slow []run.SlowTime) caseAnswer {
 	if len(slow) == 0 {
-		return answer{label: answerNone}
+		return caseAnswer{label: answerNone}
 	}
-	a := answer{label: string(slow[0].Answer)}
+	a := caseAnswer{label: string(slow[0].Answer)}
 	for _, t := range slow {
 		a.suspects = append(a.suspects, t.Suspects...)
 	}
@@ -286,17 +286,17 @@ func answerOf(slow []run.SlowTime) answer {
 
 // isCertain reports whether the answer presents a cause as certain: with a confidence of at least 0.9, or without
 // stating a confidence.
-func (a answer) certain() bool {
+func (a caseAnswer) isCertain() bool {
 	s := a.firstSuspect()
 	return s.Culprit == a.label && (s.Confidence >= 0.9 || s.Confidence == 0)
 }
 
-func bottleneckOf(d run.Diagnosis) answer {
+func answerFromBottleneck(d run.Diagnosis) caseAnswer {
 	b := d.Bottleneck
 	if b == nil || b.Culprit == run.CulpritUnknown {
-		return answer{label: answerUnclear}
+		return caseAnswer{label: answerUnclear}
 	}
-	return answer{b.Culprit, []run.Suspect{{Culprit: b.Culprit, Node: b.Node, Evidence: b.Evidence}}}
+	return caseAnswer{b.Culprit, []run.Suspect{{Culprit: b.Culprit, Node: b.Node, Evidence: b.Evidence}}}
 }
 
 func btoi(b bool) int {

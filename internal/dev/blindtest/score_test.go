@@ -25,16 +25,16 @@ func TestLinkFaultsAreBlamedOnTheirCommonNode(t *testing.T) {
 	}
 }
 
-// diagnosisOf returns a diagnosis with one slowdown from start to end, in seconds.
-func diagnosisOf(start, end float64, answer run.Answer, suspects ...run.Suspect) run.Diagnosis {
+// newDiagnosis returns a diagnosis with one slowdown from start to end, in seconds.
+func newDiagnosis(start, end float64, answer run.Answer, suspects ...run.Suspect) run.Diagnosis {
 	return run.Diagnosis{Slow: []run.SlowTime{{Start: int64(start * 1e9), End: int64(end * 1e9), Answer: answer, Suspects: suspects}}}
 }
 
-func suspect(culprit, node string) run.Suspect {
+func newSuspect(culprit, node string) run.Suspect {
 	return run.Suspect{Culprit: culprit, Node: node, Onset: 20.3e9}
 }
 
-func TestAnswersAreScored(t *testing.T) {
+func TestDiagnosesAreScoredAgainstTheInjectedFaults(t *testing.T) {
 	impact := Effect{Known: true, Felt: true, What: "p50(put)", Times: 3}
 	disk := Truth{Culprit: "disk", Role: "leader", Nodes: []string{"n1"}, Start: 20e9, End: 25e9, Effect: impact}
 	cpu := Truth{Culprit: "cpu", Role: "follower", Nodes: []string{"n2"}, Start: 22e9, End: 27e9, Effect: impact}
@@ -62,73 +62,73 @@ func TestAnswersAreScored(t *testing.T) {
 		total     int
 	}{
 		{
-			"the right culprit and node", one, diagnosisOf(20, 25, run.Named, suspect("disk", "n1")),
+			"the right culprit and node", one, newDiagnosis(20, 25, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 1, 1,
 		},
 		{
-			"another node", one, diagnosisOf(20, 25, run.Named, suspect("disk", "n2")),
+			"another node", one, newDiagnosis(20, 25, run.Named, newSuspect("disk", "n2")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
 		},
 		{
-			"another node, but the culprit is right", one, diagnosisOf(20, 25, run.Named, suspect("disk", "n2")),
+			"another node, but the culprit is right", one, newDiagnosis(20, 25, run.Named, newSuspect("disk", "n2")),
 			func(s *Score) stats.Ratio { return s.Single.Culprit }, 1, 1,
 		},
-		{"right in the second place is wrong", one, diagnosisOf(20, 25, run.Named, suspect("cpu", "n1"),
-			suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Culprit }, 0, 1},
+		{"right in the second place is wrong", one, newDiagnosis(20, 25, run.Named, newSuspect("cpu", "n1"),
+			newSuspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Culprit }, 0, 1},
 		{
-			"hidden where clients felt it", one, diagnosisOf(20, 25, run.Hidden, suspect("disk", "n1")),
+			"hidden where clients felt it", one, newDiagnosis(20, 25, run.Hidden, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
 		},
 		{"nothing said", one, run.Diagnosis{}, func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
 		{
-			"at another time", one, diagnosisOf(30, 35, run.Named, suspect("disk", "n1")),
+			"at another time", one, newDiagnosis(30, 35, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
 		},
 		{
-			"hidden where nobody felt it", noImpact, diagnosisOf(20, 25, run.Hidden, suspect("cpu", "n2")),
+			"hidden where nobody felt it", noImpact, newDiagnosis(20, 25, run.Hidden, newSuspect("cpu", "n2")),
 			func(s *Score) stats.Ratio { return s.Unfelt }, 1, 1,
 		},
 		{
-			"named where nobody felt it", noImpact, diagnosisOf(20, 25, run.Named, suspect("cpu", "n2")),
+			"named where nobody felt it", noImpact, newDiagnosis(20, 25, run.Named, newSuspect("cpu", "n2")),
 			func(s *Score) stats.Ratio { return s.Unfelt }, 0, 1,
 		},
 		{
-			"both of a pair", pair, diagnosisOf(20, 27, run.Several, suspect("cpu", "n2"), suspect("disk", "n1")),
+			"both of a pair", pair, newDiagnosis(20, 27, run.Several, newSuspect("cpu", "n2"), newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Pairs }, 1, 1,
 		},
 		{
-			"one of a pair", pair, diagnosisOf(20, 27, run.Named, suspect("disk", "n1")),
+			"one of a pair", pair, newDiagnosis(20, 27, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Pairs }, 0, 1,
 		},
 		{
-			"half a pair cannot be found", half, diagnosisOf(20, 27, run.Named, suspect("disk", "n1")),
+			"half a pair cannot be found", half, newDiagnosis(20, 27, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Pairs }, 0, 0,
 		},
 		{
-			"blame in a calm time", clean, diagnosisOf(11, 12, run.Named, suspect("disk", "n1")),
+			"blame in a calm time", clean, newDiagnosis(11, 12, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
 		{
-			"hidden blame is blame", clean, diagnosisOf(11, 12, run.Hidden, suspect("disk", "n1")),
+			"hidden blame is blame", clean, newDiagnosis(11, 12, run.Hidden, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
 		{
-			"an unexplained slowdown is a false positive", clean, diagnosisOf(11, 12, run.Unclear),
+			"an unexplained slowdown is a false positive", clean, newDiagnosis(11, 12, run.Unclear),
 			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
-		{"a wrong culprit misleads", one, diagnosisOf(20, 25, run.Named, suspect("cpu", "n1")), misled, 1, 1},
-		{"an unclear answer does not", one, diagnosisOf(20, 25, run.Unclear), misled, 0, 1},
+		{"a wrong culprit misleads", one, newDiagnosis(20, 25, run.Named, newSuspect("cpu", "n1")), misled, 1, 1},
+		{"an unclear answer does not", one, newDiagnosis(20, 25, run.Unclear), misled, 0, 1},
 		{"the bottleneck of a slow store", slow, bottleneck("disk"), causes, 1, 1},
 		{"another bottleneck", slow, bottleneck("cpu"), causes, 0, 1},
 		{"an unknown bottleneck misleads nobody", slow, bottleneck(run.CulpritUnknown), misled, 0, 1},
-		{"down, then recovery", replay, diagnosisOf(5, 8, run.Several, suspect("down", "n1"), suspect("recovery", "n1")), causes, 1, 1},
-		{"down alone", replay, diagnosisOf(5, 8, run.Named, suspect("down", "n1")), causes, 0, 1},
+		{"down, then recovery", replay, newDiagnosis(5, 8, run.Several, newSuspect("down", "n1"), newSuspect("recovery", "n1")), causes, 1, 1},
+		{"down alone", replay, newDiagnosis(5, 8, run.Named, newSuspect("down", "n1")), causes, 0, 1},
 		{
-			"the end of what was before", clean, diagnosisOf(5, 10.5, run.Named, suspect("disk", "n1")),
+			"the end of what was before", clean, newDiagnosis(5, 10.5, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 0, 1,
 		},
 		{
-			"slow for another reason is no clean case", disturbed, diagnosisOf(11, 12, run.Named, suspect("cpu", "n1")),
+			"slow for another reason is no clean case", disturbed, newDiagnosis(11, 12, run.Named, newSuspect("cpu", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 0, 0,
 		},
 	} {
@@ -140,16 +140,16 @@ func TestAnswersAreScored(t *testing.T) {
 	}
 	var s Score
 	disk.Effect.Lost, cpu.Effect.Lost = map[string]float64{"put": 3e6}, map[string]float64{"put": 1e6, "get": 2e6}
-	a, b := suspect("disk", "n1"), suspect("cpu", "n2")
+	a, b := newSuspect("disk", "n1"), newSuspect("cpu", "n2")
 	a.Share, b.Share = new(0.5), new(0.25)
 	s.Add(Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 27e9, Truths: []Truth{disk, cpu}, Effect: impact}}},
-		diagnosisOf(20, 27, run.Several, a, b))
+		newDiagnosis(20, 27, run.Several, a, b))
 	if !slices.Equal(s.Parts, []float64{0.25, 0}) {
 		t.Errorf("shares of a pair are off by %v, want 0.25 and 0", s.Parts)
 	}
 	s = Score{}
-	s.Add(one, diagnosisOf(20, 25, run.Named, suspect("disk", "n1")))
-	s.Add(one, diagnosisOf(20, 25, run.Named, suspect("gc", "n1")))
+	s.Add(one, newDiagnosis(20, 25, run.Named, newSuspect("disk", "n1")))
+	s.Add(one, newDiagnosis(20, 25, run.Named, newSuspect("gc", "n1")))
 	if len(s.Onsets) != 1 || math.Abs(s.Onsets[0]-0.3) > 1e-9 || s.Matrix["disk"]["gc"] != 1 || len(s.Wrong) != 1 ||
 		!strings.Contains(s.Wrong[0], "gc@n1") {
 		t.Errorf("onsets %v, matrix %v, wrong %q", s.Onsets, s.Matrix, s.Wrong)
