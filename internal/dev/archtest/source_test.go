@@ -185,23 +185,23 @@ func TestAllGoFilesPassTheLintRules(t *testing.T) {
 
 func TestLintDetectsEachForbiddenConstruct(t *testing.T) {
 	for _, tt := range []struct{ name, file, src, want string }{
-		{"a global draw", "a.go", "package a\nimport \"math/rand/v2\"\nvar x = rand.IntN(3)", "draws from a global source"},
-		{"a global draw under another name", "a.go", "package a\nimport r \"math/rand\"\nvar x = r.Float64()", "draws from a global source"},
-		{"a seeded stream", "a.go", "package a\nimport \"math/rand/v2\"\nvar x = rand.New(rand.NewPCG(1, 2)).IntN(3)", ""},
+		{"use of the global random source", "a.go", "package a\nimport \"math/rand/v2\"\nvar x = rand.IntN(3)", "draws from a global source"},
+		{"use of the global random source through an import alias", "a.go", "package a\nimport r \"math/rand\"\nvar x = r.Float64()", "draws from a global source"},
+		{"a seeded random source", "a.go", "package a\nimport \"math/rand/v2\"\nvar x = rand.New(rand.NewPCG(1, 2)).IntN(3)", ""},
 		{"a sleep", "a.go", "package a\nimport \"time\"\nfunc f() { time.Sleep(1) }", "time.Sleep"},
-		{"another Sleep", "a.go", "package a\nvar time struct{ Sleep func() }\nfunc f() { time.Sleep() }", ""},
+		{"a Sleep that is not from package time", "a.go", "package a\nvar time struct{ Sleep func() }\nfunc f() { time.Sleep() }", ""},
 		{"testing in product code", "a.go", "package a\nimport \"testing\"\nvar t testing.TB", "imports testing"},
 		{"testing in a conformance suite", "faults/faultstest/a.go", "package a\nimport \"testing\"\nvar t testing.TB", ""},
-		{"the kernel in a portable file", "a.go", "package a\nimport \"golang.org/x/sys/unix\"\nvar x = unix.EINVAL", "end in _linux.go"},
-		{"the kernel where it belongs", "a_linux.go", "package a\nimport \"golang.org/x/sys/unix\"\nvar x = unix.EINVAL", ""},
-		{"an error that says it failed", "a.go", "package a\nvar x = \"failed to open\"", "path of verbs"},
-		{"work left", "a.go", "package a\n// TODO: this", "open an issue"},
-		{"data of an event by name", "a.go", "package a\nimport \"brownout/internal/run\"\nfunc f(e run.Event) any { return e.Data[\"term\"] }", "use the struct"},
-		{"data of an event given away", "a.go", "package a\nimport \"brownout/internal/run\"\nfunc f(e run.Event) any { return number(e.Data, \"term\") }", "use the struct"},
-		{"data of an event made by hand", "a.go", "package a\nimport \"brownout/internal/run\"\nvar e = run.Event{Data: map[string]any{\"term\": 1}}", "use the struct"},
-		{"data of an event by its struct", "a.go", "package a\nimport \"brownout/internal/run\"\nvar e = run.Event{Data: run.Pack(run.LeaderData{Term: 1})}", ""},
-		{"other data", "a.go", "package a\nfunc f(p packet) byte { return p.Data[n] }", ""},
-		{"porcupine elsewhere", "checker/check.go", "package a\nimport \"github.com/anishathalye/porcupine\"\nvar x = porcupine.Ok", "outside porcupine.go"},
+		{"kernel import in a portable file", "a.go", "package a\nimport \"golang.org/x/sys/unix\"\nvar x = unix.EINVAL", "end in _linux.go"},
+		{"kernel import in a Linux file", "a_linux.go", "package a\nimport \"golang.org/x/sys/unix\"\nvar x = unix.EINVAL", ""},
+		{"an error message that starts with failed to", "a.go", "package a\nvar x = \"failed to open\"", "path of verbs"},
+		{"a comment that marks unfinished work", "a.go", "package a\n// TODO: this", "open an issue"},
+		{"event data indexed by a field name", "a.go", "package a\nimport \"brownout/internal/run\"\nfunc f(e run.Event) any { return e.Data[\"term\"] }", "use the struct"},
+		{"event data passed to a function as a map", "a.go", "package a\nimport \"brownout/internal/run\"\nfunc f(e run.Event) any { return number(e.Data, \"term\") }", "use the struct"},
+		{"event data built as a map literal", "a.go", "package a\nimport \"brownout/internal/run\"\nvar e = run.Event{Data: map[string]any{\"term\": 1}}", "use the struct"},
+		{"event data built from its struct", "a.go", "package a\nimport \"brownout/internal/run\"\nvar e = run.Event{Data: run.Pack(run.LeaderData{Term: 1})}", ""},
+		{"a Data field that does not belong to an event", "a.go", "package a\nfunc f(p packet) byte { return p.Data[n] }", ""},
+		{"porcupine imported outside its own file", "checker/check.go", "package a\nimport \"github.com/anishathalye/porcupine\"\nvar x = porcupine.Ok", "outside porcupine.go"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := strings.Join(checkSource(tt.file, []byte(tt.src)), "\n")
