@@ -243,10 +243,10 @@ func TestGitHubActionGivesArtifactsUniqueNames(t *testing.T) {
 		taken                []string // artifact names that other jobs have uploaded
 		want                 string   // a regular expression for all names, joined by spaces
 	}{
-		{"twice in a job", "brownout", "1", 2, nil, "brownout brownout-2"},
+		{"action used twice in one job", "brownout", "1", 2, nil, "brownout brownout-2"},
 		{"matrix", "brownout", "3", 1, nil, "brownout-chaos-0"},
-		{"the user's name in a matrix", "etcd", "3", 1, nil, "etcd"},
-		{"taken by another job", "brownout", "1", 1, []string{"brownout"}, "brownout brownout-chaos-[0-9a-f]{8}"},
+		{"custom artifact name in a matrix job", "etcd", "3", 1, nil, "etcd"},
+		{"name already used by another job", "brownout", "1", 1, []string{"brownout"}, "brownout brownout-chaos-[0-9a-f]{8}"},
 		{"no upload", "", "1", 1, nil, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -20,39 +20,39 @@ func TestMakeSelectsAGoToolchainThatIsNewEnough(t *testing.T) {
 		fails     bool
 		want      string
 	}{
-		{"the PATH comes first", map[string]string{onPath: requiredGoVersion, inHome: "2.0.0"}, build, false, "go" + requiredGoVersion},
-		{"an old one on the PATH", map[string]string{onPath: "1.19.8", inHome: "1.1000"}, build, false, "go1.1000"},
+		{"Go on the PATH is preferred", map[string]string{onPath: requiredGoVersion, inHome: "2.0.0"}, build, false, "go" + requiredGoVersion},
+		{"Go on the PATH is too old", map[string]string{onPath: "1.19.8", inHome: "1.1000"}, build, false, "go1.1000"},
 		{
-			"tools see the chosen one",
+			"recipes use the selected Go",
 			map[string]string{onPath: "1.19.8", inHome: requiredGoVersion},
 			`make -C clone --eval 'which: ; @go version' which`, false, "go" + requiredGoVersion,
 		},
 		{
-			"a script without make",
+			"build script selects Go without make",
 			map[string]string{onPath: "1.19.8", inHome: requiredGoVersion},
 			"clone/.ci/build ./out . && ./out version", false, "go" + requiredGoVersion,
 		},
 		{
-			"one that switches",
+			"older Go that can switch toolchains",
 			map[string]string{onPath: "1.21.0"},
 			"export GOTOOLCHAIN=auto SWITCHES_TO=2.0.0; " + build, false, "go2.0.0",
 		},
 		{
-			"GO overrides",
+			"GO variable overrides the PATH",
 			map[string]string{onPath: requiredGoVersion, "my": "2.0.0"},
 			"export GO=$HOST/my/go; " + build, false, "go2.0.0",
 		},
 		{
-			"GO is too old",
+			"GO variable names a version that is too old",
 			map[string]string{onPath: requiredGoVersion, "my": "1.19.8"},
 			"make -C clone build GO=$HOST/my/go", true, "/my/go is Go 1.19.8",
 		},
 		{
-			"none is new enough",
+			"no installed Go is new enough",
 			map[string]string{onPath: "1.999rc1", inHome: "1.999.0"},
 			build, true, "needs Go " + requiredGoVersion + " or newer, but:\n  /usr/local/bin/go is Go 1.999rc1",
 		},
-		{"help and clean need none", nil, "make -C clone && make -C clone help clean", false, "one static binary"},
+		{"help and clean work without Go", nil, "make -C clone && make -C clone help clean", false, "one static binary"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
