@@ -31,7 +31,7 @@ func TestScheduleGroupsPackagesIntoGoTestInvocations(t *testing.T) {
 			{"-skip", "^TestExternal", faults},
 			{"-p", "1", "-run", "^TestExclusive", command},
 		}},
-		{"no call without packages", all[1:2], defaultSuite, []goTestCall{{"-p", jobs, "-skip", special, seed}}},
+		{"no go test invocation for an empty group of packages", all[1:2], defaultSuite, []goTestCall{{"-p", jobs, "-skip", special, seed}}},
 		{"only packages with external tests", all[:3], storesSuite, []goTestCall{{"-p", "3", "-run", "^TestExternal", etcd}}},
 		{"the race detector skips sequential packages", all[1:3], raceSuite, []goTestCall{
 			{"-race", "-short", "-skip", "^TestExternal", etcd},

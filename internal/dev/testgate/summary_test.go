@@ -34,10 +34,10 @@ func TestExitCodeIsZeroOnlyIfTestsRanAndNoneFailed(t *testing.T) {
 		{"a pass and a skip", passes + skips, exitPassed, "SKIPPED 1"},
 		{"only skips", skips, exitFailed, "0 passed"},
 		{"a failure", failingSubtestEvents + failingPackageEvents, exitFailed, "3, want 2"},
-		{"a failure that passes later", failingSubtestEvents + passes, exitFailed, "FAILED ===\np TestA/a+b"},
+		{"a test that fails and later passes", failingSubtestEvents + passes, exitFailed, "FAILED ===\np TestA/a+b"},
 		{"a test that never ends", passes + hangs + failingPackageEvents, exitFailed, "timed out"},
 		{"a build error", passes + typo + failingPackageEvents, exitFailed, "undefined: x"},
-		{"an error of go", passes + "go: no module\n", exitFailed, "no module"},
+		{"an error from the go command", passes + "go: no module\n", exitFailed, "no module"},
 	} {
 		var out strings.Builder
 		got := exitCode(summarize(strings.NewReader(tt.in), &out))
