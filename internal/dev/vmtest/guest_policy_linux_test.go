@@ -57,7 +57,7 @@ func TestGuestRunsWorkUnderAppArmor(t *testing.T) {
 		g.confineWithAppArmor("/usr/bin/redis-server")
 		g.mustPass(inContainerPrefix+"~/brownout run --no-stacks --out out exec.yaml", "signal")
 	})
-	t.Run("no namespace", func(t *testing.T) {
+	t.Run("cannot create a namespace", func(t *testing.T) {
 		g := newGuest(t)
 		g.confineWithAppArmor("/usr/bin/redis-server")
 		const command = "sudo setpriv --bounding-set -mac_admin ~/brownout run --no-stacks --out out exec.yaml"
@@ -106,7 +106,7 @@ func TestGuestRunsWorkOnHardenedHosts(t *testing.T) {
 		g.mustPass("umask 077; "+runScenarioPrefix+"dm-delay.yaml", "dm-delay")
 		g.mustPass("umask 077; rm -r out; sh images.sh; "+runScenarioPrefix+"compose.yaml", "fuse")
 	})
-	t.Run("a private file is shown", func(t *testing.T) {
+	t.Run("unreadable config file", func(t *testing.T) {
 		g := newGuest(t)
 		g.mustRun(`umask 077; echo 'timeout 0' >private.conf
 			sed -i "s|^  command: .*|& --include $PWD/private.conf\n  show: [./private.conf]|" exec.yaml`)

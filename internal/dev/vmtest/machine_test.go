@@ -24,10 +24,10 @@ func TestVMOutputIsConvertedToGoTestJSONEvents(t *testing.T) {
 		verdict           string // the verdict of the last suite
 	}{
 		{"a suite that passes", markBegin + "p\r\n" + pass + markEnd + "ok\r\n" + markAllDone + "\r\n", true, nil, "pass"},
-		{"a suite that fails without a word", markBegin + "p\n" + markEnd + "fail\n" + markAllDone + "\n", true, []string{"p"}, "fail"},
+		{"a suite that fails without output", markBegin + "p\n" + markEnd + "fail\n" + markAllDone + "\n", true, []string{"p"}, "fail"},
 		{"a machine that dies in a suite", markBegin + "p\n\x16=== RUN   TestA\n", false, []string{"p"}, "fail"},
 		{"a machine that dies between suites", markBegin + "p\n" + pass + markEnd + "ok\n", false, nil, "pass"},
-		{"nothing at all", "", false, nil, ""},
+		{"no output", "", false, nil, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var out bytes.Buffer
