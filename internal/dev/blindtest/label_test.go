@@ -36,18 +36,18 @@ func TestClientImpactIsDetectedOnlyAboveBaselineNoise(t *testing.T) {
 		slower func(due int64, kind history.Kind) float64
 		want   string // the metric that shows the impact; "" for no impact
 	}{
-		{"nothing", func(int64, history.Kind) float64 { return 1 }, ""},
-		{"a tenth", func(due int64, _ history.Kind) float64 { return 1 + 0.1*float64(btoi(fault(due))) }, ""},
-		{"twice for writes", func(due int64, kind history.Kind) float64 {
+		{"no slowdown", func(int64, history.Kind) float64 { return 1 }, ""},
+		{"10 percent slower", func(due int64, _ history.Kind) float64 { return 1 + 0.1*float64(btoi(fault(due))) }, ""},
+		{"writes take twice as long", func(due int64, kind history.Kind) float64 {
 			return 1 + float64(btoi(fault(due) && kind == history.Put))
 		}, "p50(put)"},
-		{"a tail of reads", func(due int64, kind history.Kind) float64 {
+		{"a few reads are much slower", func(due int64, kind history.Kind) float64 {
 			return 1 + 30*float64(btoi(fault(due) && kind == history.Get && due/4e6%25 == 0))
 		}, "p99(get)"},
-		{"a host that gets slower meanwhile, and stays so", func(due int64, _ history.Kind) float64 {
+		{"the host slows down before the fault and stays slow", func(due int64, _ history.Kind) float64 {
 			return 1 + 0.8*float64(btoi(due >= 38*secondNanos))
 		}, ""},
-		{"slow all the time is usual", func(int64, history.Kind) float64 { return 20 }, ""},
+		{"equally slow during the whole run", func(int64, history.Kind) float64 { return 20 }, ""},
 	} {
 		calm := faultFreeIntervals([]Truth{{Start: 40 * secondNanos, End: 45 * secondNanos}}, 4*secondNanos, 60*secondNanos)
 		got := newClientStats(generateOps(tt.slower), calm).measureImpact(40*secondNanos, 45*secondNanos)
@@ -102,8 +102,8 @@ func TestUnexpectedNodeDowntimeIsExcludedFromScoring(t *testing.T) {
 		until  int64 // end of the excluded time; 0 if nothing is excluded
 	}{
 		{"killed by a fault", []run.Event{ended(true), ready}, 0},
-		{"ended by itself", []run.Event{ended(false), ready}, 30 * secondNanos},
-		{"never came back", []run.Event{ended(false)}, 60 * secondNanos},
+		{"exited unexpectedly", []run.Event{ended(false), ready}, 30 * secondNanos},
+		{"exited and never restarted", []run.Event{ended(false)}, 60 * secondNanos},
 	} {
 		out, no := injectedFaults(p, tt.events)
 		if tt.until == 0 {

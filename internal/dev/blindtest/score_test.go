@@ -62,73 +62,73 @@ func TestDiagnosesAreScoredAgainstTheInjectedFaults(t *testing.T) {
 		total     int
 	}{
 		{
-			"the right culprit and node", one, newDiagnosis(20, 25, run.Named, newSuspect("disk", "n1")),
+			"correct cause and node", one, newDiagnosis(20, 25, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 1, 1,
 		},
 		{
-			"another node", one, newDiagnosis(20, 25, run.Named, newSuspect("disk", "n2")),
+			"wrong node", one, newDiagnosis(20, 25, run.Named, newSuspect("disk", "n2")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
 		},
 		{
-			"another node, but the culprit is right", one, newDiagnosis(20, 25, run.Named, newSuspect("disk", "n2")),
+			"wrong node but correct cause", one, newDiagnosis(20, 25, run.Named, newSuspect("disk", "n2")),
 			func(s *Score) stats.Ratio { return s.Single.Culprit }, 1, 1,
 		},
-		{"right in the second place is wrong", one, newDiagnosis(20, 25, run.Named, newSuspect("cpu", "n1"),
+		{"correct cause only as the second suspect", one, newDiagnosis(20, 25, run.Named, newSuspect("cpu", "n1"),
 			newSuspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Culprit }, 0, 1},
 		{
-			"hidden where clients felt it", one, newDiagnosis(20, 25, run.Hidden, newSuspect("disk", "n1")),
+			"fault with client impact reported as having none", one, newDiagnosis(20, 25, run.Hidden, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
 		},
-		{"nothing said", one, run.Diagnosis{}, func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
+		{"no slowdown diagnosed", one, run.Diagnosis{}, func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
 		{
-			"at another time", one, newDiagnosis(30, 35, run.Named, newSuspect("disk", "n1")),
+			"slowdown diagnosed at the wrong time", one, newDiagnosis(30, 35, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
 		},
 		{
-			"hidden where nobody felt it", noImpact, newDiagnosis(20, 25, run.Hidden, newSuspect("cpu", "n2")),
+			"fault without client impact reported as such", noImpact, newDiagnosis(20, 25, run.Hidden, newSuspect("cpu", "n2")),
 			func(s *Score) stats.Ratio { return s.Unfelt }, 1, 1,
 		},
 		{
-			"named where nobody felt it", noImpact, newDiagnosis(20, 25, run.Named, newSuspect("cpu", "n2")),
+			"fault without client impact blamed for a slowdown", noImpact, newDiagnosis(20, 25, run.Named, newSuspect("cpu", "n2")),
 			func(s *Score) stats.Ratio { return s.Unfelt }, 0, 1,
 		},
 		{
-			"both of a pair", pair, newDiagnosis(20, 27, run.Several, newSuspect("cpu", "n2"), newSuspect("disk", "n1")),
+			"both overlapping faults found", pair, newDiagnosis(20, 27, run.Several, newSuspect("cpu", "n2"), newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Pairs }, 1, 1,
 		},
 		{
-			"one of a pair", pair, newDiagnosis(20, 27, run.Named, newSuspect("disk", "n1")),
+			"only one of two overlapping faults found", pair, newDiagnosis(20, 27, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Pairs }, 0, 1,
 		},
 		{
-			"half a pair cannot be found", half, newDiagnosis(20, 27, run.Named, newSuspect("disk", "n1")),
+			"pair is not scored if one fault has no impact", half, newDiagnosis(20, 27, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Pairs }, 0, 0,
 		},
 		{
-			"blame in a calm time", clean, newDiagnosis(11, 12, run.Named, newSuspect("disk", "n1")),
+			"cause named in a fault-free interval", clean, newDiagnosis(11, 12, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
 		{
-			"hidden blame is blame", clean, newDiagnosis(11, 12, run.Hidden, newSuspect("disk", "n1")),
+			"fault without impact reported in a fault-free interval", clean, newDiagnosis(11, 12, run.Hidden, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
 		{
 			"an unexplained slowdown is a false positive", clean, newDiagnosis(11, 12, run.Unclear),
 			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
-		{"a wrong culprit misleads", one, newDiagnosis(20, 25, run.Named, newSuspect("cpu", "n1")), misled, 1, 1},
-		{"an unclear answer does not", one, newDiagnosis(20, 25, run.Unclear), misled, 0, 1},
-		{"the bottleneck of a slow store", slow, bottleneck("disk"), causes, 1, 1},
-		{"another bottleneck", slow, bottleneck("cpu"), causes, 0, 1},
-		{"an unknown bottleneck misleads nobody", slow, bottleneck(run.CulpritUnknown), misled, 0, 1},
-		{"down, then recovery", replay, newDiagnosis(5, 8, run.Several, newSuspect("down", "n1"), newSuspect("recovery", "n1")), causes, 1, 1},
-		{"down alone", replay, newDiagnosis(5, 8, run.Named, newSuspect("down", "n1")), causes, 0, 1},
+		{"wrong cause counts as misleading", one, newDiagnosis(20, 25, run.Named, newSuspect("cpu", "n1")), misled, 1, 1},
+		{"unclear answer does not count as misleading", one, newDiagnosis(20, 25, run.Unclear), misled, 0, 1},
+		{"correct bottleneck of a store that is always slow", slow, bottleneck("disk"), causes, 1, 1},
+		{"wrong bottleneck", slow, bottleneck("cpu"), causes, 0, 1},
+		{"unknown bottleneck does not count as misleading", slow, bottleneck(run.CulpritUnknown), misled, 0, 1},
+		{"node down and then log replay are both named", replay, newDiagnosis(5, 8, run.Several, newSuspect("down", "n1"), newSuspect("recovery", "n1")), causes, 1, 1},
+		{"node down is named but log replay is missed", replay, newDiagnosis(5, 8, run.Named, newSuspect("down", "n1")), causes, 0, 1},
 		{
-			"the end of what was before", clean, newDiagnosis(5, 10.5, run.Named, newSuspect("disk", "n1")),
+			"earlier slowdown that spills into a fault-free interval", clean, newDiagnosis(5, 10.5, run.Named, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 0, 1,
 		},
 		{
-			"slow for another reason is no clean case", disturbed, newDiagnosis(11, 12, run.Named, newSuspect("cpu", "n1")),
+			"fault-free interval with client impact is not a false positive", disturbed, newDiagnosis(11, 12, run.Named, newSuspect("cpu", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 0, 0,
 		},
 	} {
