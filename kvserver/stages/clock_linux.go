@@ -17,8 +17,8 @@ func monotonicNS() int64 {
 	return t.Nano()
 }
 
-// timeNamespaceOffset returns the offset in nanoseconds that this process's time namespace adds to the host's monotonic clock
-// (see time_namespaces(7)).
+// timeNamespaceOffset returns the offset in nanoseconds that this process's time namespace adds to the host's monotonic
+// clock (see time_namespaces(7)).
 func timeNamespaceOffset() (int64, error) {
 	b, err := os.ReadFile("/proc/self/timens_offsets")
 	if err != nil { // kernels before 5.6 have no time namespaces

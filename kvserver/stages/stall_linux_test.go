@@ -39,8 +39,8 @@ func TestClassifyStallSplitsSchedulingDelayByCause(t *testing.T) {
 	}
 }
 
-// TestRecorderRecordsStallWhenProcessGetsSIGSTOP stops a child process that has a Recorder for one second, and expects Stopped records in
-// its trace.
+// TestRecorderRecordsStallWhenProcessGetsSIGSTOP stops a child process that has a Recorder for one second, and expects
+// Stopped records in its trace.
 func TestRecorderRecordsStallWhenProcessGetsSIGSTOP(t *testing.T) {
 	const file, length = "STAGES_TEST_FILE", time.Second
 	if path := os.Getenv(file); path != "" {
