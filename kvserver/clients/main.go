@@ -16,7 +16,7 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// A redisClient adapts a client library to the string commands that this program uses.
+// A store adapts a client library to the string commands that this program uses.
 type store interface {
 	set(ctx context.Context, key, value string) error
 	get(ctx context.Context, key string) (value string, found bool, err error)
