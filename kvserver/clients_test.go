@@ -79,9 +79,9 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 	return all
 }
 
-// TestExternalRedisClientLibrariesWorkAndSurviveFailover runs each library against kvserver as a single server and as a cluster, with one shard and
-// with several. With one shard it kills the leader, and the libraries must recover once there is a new one. node-redis
-// needs 5 s for that, after which it refreshes the cluster topology.
+// TestExternalRedisClientLibrariesWorkAndSurviveFailover runs each library against kvserver as a single server and as a
+// cluster, with one shard and with several. With one shard it kills the leader, and the libraries must recover once
+// there is a new one. node-redis needs 5 s for that, after which it refreshes the cluster topology.
 func TestExternalRedisClientLibrariesWorkAndSurviveFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds programs, and waits for elections")

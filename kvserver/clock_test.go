@@ -58,8 +58,8 @@ func TestWallClockAppliesOffsetAndDriftUntilReset(t *testing.T) {
 	}
 }
 
-// TestSettingClockBackExtendsReadLease checks that a lease expires on an unskewed clock, but outlasts its duration on a clock
-// that is set back.
+// TestSettingClockBackExtendsReadLease checks that a lease expires on an unskewed clock, but outlasts its duration on a
+// clock that is set back.
 func TestSettingClockBackExtendsReadLease(t *testing.T) {
 	f := &readConfirmer{cfg: Config{Lease: Duration(100 * time.Millisecond)}, peersNeeded: 1, clock: new(wallClock)}
 	sent := time.Now()

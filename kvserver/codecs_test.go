@@ -100,8 +100,9 @@ func TestEveryCodecDecodesWhatItEncodes(t *testing.T) {
 	}
 }
 
-// TestLogEntriesFromEarlierVersionsStillDecode checks every codec against entries that earlier versions wrote. An encoding may change
-// only in ways that those versions can read. If it does change, add to the golden file and keep the old entries.
+// TestLogEntriesFromEarlierVersionsStillDecode checks every codec against entries that earlier versions wrote. An
+// encoding may change only in ways that those versions can read. If it does change, add to the golden file and keep the
+// old entries.
 func TestLogEntriesFromEarlierVersionsStillDecode(t *testing.T) {
 	const path = "testdata/entries.golden"
 	golden := []op{makeOp(opSet, "key1", "value1"), {kind: opAppend, args: [][]byte{[]byte("k"), {0, 255}}, session: []byte("s"), seq: 7}, makeOp(opDel, "a", "b")}
@@ -171,8 +172,9 @@ func TestDecodeEntryRejectsMalformedLogEntries(t *testing.T) {
 	}
 }
 
-// TestDecodingCorruptLogEntriesUsesBoundedMemory truncates and corrupts entries of every codec at many offsets. Decoding
-// must not panic, and must stay within a memory limit that does not depend on the lengths that an entry claims.
+// TestDecodingCorruptLogEntriesUsesBoundedMemory truncates and corrupts entries of every codec at many offsets.
+// Decoding must not panic, and must stay within a memory limit that does not depend on the lengths that an entry
+// claims.
 func TestDecodingCorruptLogEntriesUsesBoundedMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -295,8 +297,8 @@ func TestCommandPaddingCountsTowardBatchSizeLimit(t *testing.T) {
 	}
 }
 
-// TestEncodingLogEntrySetsPprofLabels checks the pprof labels of a goroutine while it encodes. CPU profiles use the same
-// labels.
+// TestEncodingLogEntrySetsPprofLabels checks the pprof labels of a goroutine while it encodes. CPU profiles use the
+// same labels.
 func TestEncodingLogEntrySetsPprofLabels(t *testing.T) {
 	var seen strings.Builder
 	spy := &codec{name: "look", encode: func(b []byte, _ []op, _ *commandExtras) ([]byte, error) {

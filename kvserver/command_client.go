@@ -161,9 +161,9 @@ func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 	}
 }
 
-// handleClientTracking answers CLIENT TRACKING. It accepts ON only with OPTIN, because then nothing is tracked before CLIENT
-// CACHING YES, which is refused. Without OPTIN the client would at once rely on invalidation messages, which kvserver
-// does not send.
+// handleClientTracking answers CLIENT TRACKING. It accepts ON only with OPTIN, because then nothing is tracked before
+// CLIENT CACHING YES, which is refused. Without OPTIN the client would at once rely on invalidation messages, which
+// kvserver does not send.
 func handleClientTracking(w *resp.Writer, options [][]byte) {
 	optin := len(options) > 1 &&
 		!slices.ContainsFunc(options[1:], func(o []byte) bool { return !equalsAnyFold(o, "optin", "noloop") }) &&

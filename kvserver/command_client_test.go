@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestConnectionCommandRepliesMatchRedis compares replies with those of Redis 7.0, except for the server's name, and for CLIENT SETINFO
-// and NO-TOUCH, which Redis 7.2 added.
+// TestConnectionCommandRepliesMatchRedis compares replies with those of Redis 7.0, except for the server's name, and
+// for CLIENT SETINFO and NO-TOUCH, which Redis 7.2 added.
 func TestConnectionCommandRepliesMatchRedis(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	const (
@@ -124,8 +124,8 @@ func TestClientListShowsAllConnections(t *testing.T) {
 	}
 }
 
-// TestHTTPRequestOnClientPortClosesConnectionWithoutWriting sends the HTTP requests that a browser would send for a page's script. The server must close
-// the connection before it reaches the body, which contains a command.
+// TestHTTPRequestOnClientPortClosesConnectionWithoutWriting sends the HTTP requests that a browser would send for a
+// page's script. The server must close the connection before it reaches the body, which contains a command.
 func TestHTTPRequestOnClientPortClosesConnectionWithoutWriting(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	const body = "Content-Type: text/plain\r\nContent-Length: 16\r\n\r\nSET pwned yes\r\n"

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestRaftLogIsCompactedWhenItExceedsByteLimit checks that a few large entries trigger a snapshot and are then deleted, including
-// entries that were already in the log when the process started.
+// TestRaftLogIsCompactedWhenItExceedsByteLimit checks that a few large entries trigger a snapshot and are then deleted,
+// including entries that were already in the log when the process started.
 func TestRaftLogIsCompactedWhenItExceedsByteLimit(t *testing.T) {
 	for _, log := range []string{"wal", "bolt", "memory"} {
 		t.Run("log "+log, func(t *testing.T) {

@@ -101,8 +101,8 @@ func startClusterWithCache(t *testing.T, f *fakeCache, d Downstream, tune func(*
 	}, nil)
 }
 
-// TestWritesReachDownstreamCacheBeforeClientGetsReply checks that the cache receives exactly the new values of the changed keys, in order,
-// before the client gets its reply.
+// TestWritesReachDownstreamCacheBeforeClientGetsReply checks that the cache receives exactly the new values of the
+// changed keys, in order, before the client gets its reply.
 func TestWritesReachDownstreamCacheBeforeClientGetsReply(t *testing.T) {
 	f := newFakeCache(t, func(int) string { return "" })
 	k := startClusterWithCache(t, f, Downstream{}, nil)
@@ -194,8 +194,8 @@ func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 	}
 }
 
-// TestWritesAreAppliedWhileDownstreamCacheIsBlocked checks that writes are applied while the cache is blocked, that their updates then share
-// pipelines, and that updates are dropped when the queue is full.
+// TestWritesAreAppliedWhileDownstreamCacheIsBlocked checks that writes are applied while the cache is blocked, that
+// their updates then share pipelines, and that updates are dropped when the queue is full.
 func TestWritesAreAppliedWhileDownstreamCacheIsBlocked(t *testing.T) {
 	const clients = 40
 	applied := make(chan struct{})

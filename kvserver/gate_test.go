@@ -131,8 +131,8 @@ func configureStableLeader(c *Config) {
 	c.Timeout = Duration(700 * time.Millisecond)
 }
 
-// TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat deposes a leader without its noticing, while responses to its earlier messages
-// are still in flight. When they arrive, Raft's own VerifyLeader accepts them as proof of leadership.
+// TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat deposes a leader without its noticing, while responses to its
+// earlier messages are still in flight. When they arrive, Raft's own VerifyLeader accepts them as proof of leadership.
 func TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat(t *testing.T) {
 	t.Parallel()
 	g := faultyLinks{}
@@ -191,8 +191,8 @@ func TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat(t *testing.T) {
 	}
 }
 
-// TestLeaderRefusesReadsDuringShutdown sends a read after the leader has begun to shut down. If the read were queued, it
-// would never be answered, and the server would never exit.
+// TestLeaderRefusesReadsDuringShutdown sends a read after the leader has begun to shut down. If the read were queued,
+// it would never be answered, and the server would never exit.
 func TestLeaderRefusesReadsDuringShutdown(t *testing.T) {
 	g := faultyLinks{}
 	k := startCluster(t, 3, configureStableLeader, g.wrap)
@@ -231,8 +231,8 @@ func isErrorReply(reply string, words ...string) bool {
 	return false
 }
 
-// TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing checks the errors that an isolated leader returns, and its redirect after the
-// partition heals.
+// TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing checks the errors that an isolated leader returns, and its
+// redirect after the partition heals.
 func TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing(t *testing.T) {
 	t.Parallel()
 	g := faultyLinks{}

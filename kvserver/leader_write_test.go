@@ -19,8 +19,8 @@ func blockLogWrites(s *server, err error) (h *blockingStore, release func()) {
 	return h, h.block(err)
 }
 
-// TestLeaderReplicatesEntryWhileItsOwnDiskWriteIsBlocked blocks the leader's own disk. Its followers must still get the entry, but the client must
-// get no reply before the leader has stored it.
+// TestLeaderReplicatesEntryWhileItsOwnDiskWriteIsBlocked blocks the leader's own disk. Its followers must still get the
+// entry, but the client must get no reply before the leader has stored it.
 func TestLeaderReplicatesEntryWhileItsOwnDiskWriteIsBlocked(t *testing.T) {
 	t.Parallel()
 	k := startClusterWithStore(t, 3, configureStableLeader, nil, newBlockingStore)

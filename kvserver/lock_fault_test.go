@@ -30,8 +30,8 @@ func (k *testCluster) setLockFault(r LockRequest) (status int, why string) {
 	return status, e.Error
 }
 
-// TestLockHoldFaultAddsRequestedLatency checks that no affected write or read is faster than the added hold time, and that
-// commands are faster again after the fault ends.
+// TestLockHoldFaultAddsRequestedLatency checks that no affected write or read is faster than the added hold time, and
+// that commands are faster again after the fault ends.
 func TestLockHoldFaultAddsRequestedLatency(t *testing.T) {
 	const add = 20 * time.Millisecond
 	for _, mode := range lockModes {
@@ -99,8 +99,8 @@ func TestLockHoldFaultExtendsRequestedPercentOfCriticalSections(t *testing.T) {
 	}
 }
 
-// TestEveryReadIsTimedWhileLockHoldFaultIsActive checks that every critical section is timed while a hold fault is active, so
-// that a few requests are enough to show the fraction that is extended.
+// TestEveryReadIsTimedWhileLockHoldFaultIsActive checks that every critical section is timed while a hold fault is
+// active, so that a few requests are enough to show the fraction that is extended.
 func TestEveryReadIsTimedWhileLockHoldFaultIsActive(t *testing.T) {
 	const n, add = 10, 5 * time.Millisecond
 	l := newLocks(Config{Lock: lockModeRW})

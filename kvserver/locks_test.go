@@ -39,8 +39,8 @@ func newLogEntry(index uint64, ops ...op) *raft.Log {
 	return &raft.Log{Index: index, Type: raft.LogCommand, Data: b}
 }
 
-// TestAllLockModesAgreeOnResultsAndFinalState applies the same random entries, with single-key and multi-key commands, deletes, sessions and
-// snapshots, to state machines of all lock modes. All must end in the same state.
+// TestAllLockModesAgreeOnResultsAndFinalState applies the same random entries, with single-key and multi-key commands,
+// deletes, sessions and snapshots, to state machines of all lock modes. All must end in the same state.
 func TestAllLockModesAgreeOnResultsAndFinalState(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(3, 9))
@@ -173,7 +173,8 @@ func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 
 var blockedReaderStackPattern = regexp.MustCompile(`\[sync\.\w*Mutex.*\n(.+\n)*.*TestWaitsAndHoldsAreCounted`)
 
-// TestWaitsAndHoldsAreCountedInLockMetrics blocks a reader behind the apply lock, and checks the recorded wait and hold times.
+// TestWaitsAndHoldsAreCountedInLockMetrics blocks a reader behind the apply lock, and checks the recorded wait and hold
+// times.
 func TestWaitsAndHoldsAreCountedInLockMetrics(t *testing.T) {
 	for _, c := range lockConfigs[:4] {
 		t.Run(lockConfigName(c), func(t *testing.T) {
@@ -208,7 +209,8 @@ func TestWaitsAndHoldsAreCountedInLockMetrics(t *testing.T) {
 	}
 }
 
-// TestReadsDoNotAllocateInAnyLockMode checks that locking and its metrics do not allocate, since every read goes through them.
+// TestReadsDoNotAllocateInAnyLockMode checks that locking and its metrics do not allocate, since every read goes
+// through them.
 func TestReadsDoNotAllocateInAnyLockMode(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector allocates")

@@ -49,8 +49,8 @@ func TestManual(t *testing.T) {
 	}
 }
 
-// TestManualDocumentsEveryErrorPrefix checks that README.md explains every error prefix in the source, since clients act on the
-// prefix.
+// TestManualDocumentsEveryErrorPrefix checks that README.md explains every error prefix in the source, since clients
+// act on the prefix.
 func TestManualDocumentsEveryErrorPrefix(t *testing.T) {
 	text, err := os.ReadFile(readmeFile)
 	if err != nil {
@@ -111,8 +111,8 @@ func markdownCommandsTable() string {
 	return b.String()
 }
 
-// markdownSettingsTable returns the README's table of settings, built from the configuration's fields and their trailing
-// comments.
+// markdownSettingsTable returns the README's table of settings, built from the configuration's fields and their
+// trailing comments.
 func markdownSettingsTable(t *testing.T) string {
 	var b strings.Builder
 	b.WriteString("| setting | |\n|---|---|\n")

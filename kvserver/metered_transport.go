@@ -29,8 +29,8 @@ type peerTransport interface {
 	Health(addr raft.ServerAddress, probe transport.Probe) (transport.Health, error)
 }
 
-// A meteredTransport wraps a peerTransport. It measures AppendEntries calls, and reports the send time of each message that
-// a peer accepts, for read leases.
+// A meteredTransport wraps a peerTransport. It measures AppendEntries calls, and reports the send time of each message
+// that a peer accepts, for read leases.
 type meteredTransport struct {
 	peerTransport
 	// onAccepted is called for each message that a peer accepts. It must be set before Raft starts.

@@ -302,8 +302,8 @@ func (p *proposer) replyForApplyError(err error) string {
 	return "UNKNOWN " + err.Error()
 }
 
-// failTimedOut answers the commands that have waited longer than Config.Timeout. Queued commands are withdrawn and certainly
-// not executed; commands in flight have an unknown outcome.
+// failTimedOut answers the commands that have waited longer than Config.Timeout. Queued commands are withdrawn and
+// certainly not executed; commands in flight have an unknown outcome.
 func (p *proposer) failTimedOut(now time.Time) {
 	limit := now.Add(-time.Duration(p.cfg.Timeout))
 	p.mu.Lock()

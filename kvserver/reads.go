@@ -36,11 +36,11 @@ import (
 //
 // Raft's own [raft.Raft.VerifyLeader] does not guarantee (2). Its futures count any successful response that arrives
 // after they were registered (raft@v1.8.0 replication.go:437 and 664 call notifyAll), even the response to a message
-// sent before the read began, whose sender may have been deposed since. TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat shows it
-// returning nil on a leader whose successor has already acknowledged a write. Therefore the readConfirmer sends the
-// heartbeats of (2) itself. They are ordinary Raft heartbeats on Raft's own transport, sent one at a time to each peer,
-// and each confirms all reads that arrived before it was sent. They need neither Raft's main loop nor the disk, so a
-// slow fsync does not delay reads.
+// sent before the read began, whose sender may have been deposed since.
+// TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat shows it returning nil on a leader whose successor has already
+// acknowledged a write. Therefore the readConfirmer sends the heartbeats of (2) itself. They are ordinary Raft
+// heartbeats on Raft's own transport, sent one at a time to each peer, and each confirms all reads that arrived before
+// it was sent. They need neither Raft's main loop nor the disk, so a slow fsync does not delay reads.
 //
 // To know that it leads term T, a node reads its term, its role, and its term again. Raft leaves the leader role before
 // it changes the term (setState comes before setCurrentTerm: raft@v1.8.0 raft.go:334, 369, 1482, 1690, 1868), and
@@ -54,7 +54,7 @@ import (
 //
 // In mode "lease" a read is served at once if a quorum has accepted a message sent within the last Config.Lease. A
 // follower whose main loop has accepted a message neither votes for another node nor starts an election for Heartbeat ≥
-// Lease after it, even if the follower restarts (see voteEmbargo in package transport). This assumes
+// Lease after it, even if the follower restarts (see restartVoteGuard in package transport). This assumes
 //
 //   - that the nodes' clocks run at the same rate. A clock fault (see wallClock) affects leases as if they used a wall
 //     clock;

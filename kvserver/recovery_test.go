@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// TestKillingNodesLosesNoAcknowledgedWrite repeatedly kills all nodes, or only the leader, with kill -9 under load, and checks
-// that every acknowledged write survives. A killed leader's followers may have entries that were not in its own log.
+// TestKillingNodesLosesNoAcknowledgedWrite repeatedly kills all nodes, or only the leader, with kill -9 under load, and
+// checks that every acknowledged write survives. A killed leader's followers may have entries that were not in its own
+// log.
 func TestKillingNodesLosesNoAcknowledgedWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts processes and waits for elections")

@@ -118,8 +118,8 @@ func sizeLimitError(o *op) string {
 	return ""
 }
 
-// unknownCommandReply returns the error text that Redis uses (server.c commandCheckExistence), by which libraries detect
-// that a server lacks a command. It appends kvserver's hint, if there is one.
+// unknownCommandReply returns the error text that Redis uses (server.c commandCheckExistence), by which libraries
+// detect that a server lacks a command. It appends kvserver's hint, if there is one.
 func unknownCommandReply(args [][]byte) string {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "ERR unknown command '%.128s', with args beginning with: ", args[0])

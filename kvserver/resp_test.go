@@ -138,8 +138,8 @@ func TestInfoCommandReturnsAllOrRequestedSections(t *testing.T) {
 	}
 }
 
-// TestMultiExecIsRefusedAndExecutesNoCommand checks that no command of a transaction is executed, that the client gets the
-// reason, and that its connection still works.
+// TestMultiExecIsRefusedAndExecutesNoCommand checks that no command of a transaction is executed, that the client gets
+// the reason, and that its connection still works.
 func TestMultiExecIsRefusedAndExecutesNoCommand(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	c := k.dial(0)

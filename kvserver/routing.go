@@ -54,8 +54,8 @@ func (s *parsedCommand) route(shards int) {
 	s.shard = max(at, 0)
 }
 
-// shardedDBSizeCommand answers DBSIZE if there are several shards. Like a Redis Cluster node, it counts the keys of the shards
-// that this node leads, in its local state.
+// shardedDBSizeCommand answers DBSIZE if there are several shards. Like a Redis Cluster node, it counts the keys of the
+// shards that this node leads, in its local state.
 func shardedDBSizeCommand(f *frontEnd, w *resp.Writer, _ *client, _ [][]byte) {
 	n := 0
 	for _, g := range f.groups {

@@ -20,8 +20,8 @@ func (s *server) handleSettings(context.Context, json.RawMessage) (any, error) {
 	return c, nil
 }
 
-// handleSetCodec handles POST /codec: the node uses the given codec from the next entry on. An active codec fault still takes
-// precedence.
+// handleSetCodec handles POST /codec: the node uses the given codec from the next entry on. An active codec fault still
+// takes precedence.
 func (s *server) handleSetCodec(_ context.Context, in json.RawMessage) (any, error) {
 	var r struct {
 		Codec string `json:"codec"`

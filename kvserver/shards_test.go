@@ -277,8 +277,8 @@ func TestOnlyShardsOfStoppedNodeChangeLeader(t *testing.T) {
 	}
 }
 
-// TestBlockedShardDoesNotDelayWritesToOtherShard blocks the log of one shard on both of its followers. Writes to the other shard must
-// still succeed.
+// TestBlockedShardDoesNotDelayWritesToOtherShard blocks the log of one shard on both of its followers. Writes to the
+// other shard must still succeed.
 func TestBlockedShardDoesNotDelayWritesToOtherShard(t *testing.T) {
 	k := startClusterWithStore(t, 3, func(c *Config) {
 		configureStableLeader(c)
@@ -359,8 +359,8 @@ func TestShardCountCannotChangeAfterFirstStart(t *testing.T) {
 	}
 }
 
-// TestClusterCommandListsShardsThatHaveNoLeader checks that CLUSTER reports shards that have no leader. Otherwise a client would
-// not find them until its next topology refresh.
+// TestClusterCommandListsShardsThatHaveNoLeader checks that CLUSTER reports shards that have no leader. Otherwise a
+// client would not find them until its next topology refresh.
 func TestClusterCommandListsShardsThatHaveNoLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for election timeouts")
