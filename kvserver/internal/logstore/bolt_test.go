@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestBoltLogBehavesLikeRaftInMemoryStore applies the same operations to a boltLog and to Raft's in-memory store, and compares
-// their entries.
+// TestBoltLogBehavesLikeRaftInMemoryStore applies the same operations to a boltLog and to Raft's in-memory store, and
+// compares their entries.
 func TestBoltLogBehavesLikeRaftInMemoryStore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	b, err := openBolt(path)

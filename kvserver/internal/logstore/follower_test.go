@@ -101,8 +101,8 @@ func (s *failingBolt) replace(from uint64, logs []*raft.Log) error {
 	return s.boltLog.replace(from, logs)
 }
 
-// TestFollowerRecoversFromDiskFailureWhileReplacingLogEntries makes the disk fail while a follower replaces the entries of a deposed
-// leader. The follower must keep the old entries, and accept the new ones once the disk has recovered.
+// TestFollowerRecoversFromDiskFailureWhileReplacingLogEntries makes the disk fail while a follower replaces the entries
+// of a deposed leader. The follower must keep the old entries, and accept the new ones once the disk has recovered.
 func TestFollowerRecoversFromDiskFailureWhileReplacingLogEntries(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run(log, func(t *testing.T) {

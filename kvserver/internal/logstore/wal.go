@@ -35,7 +35,8 @@ type walLog struct {
 	invalidFrom uint64 // if not 0, entries from this index on are ignored, because their append failed or they were deleted
 }
 
-// repairRetryInterval is the minimum time between attempts to repair the log, because each attempt reads the newest segment.
+// repairRetryInterval is the minimum time between attempts to repair the log, because each attempt reads the newest
+// segment.
 const repairRetryInterval = 50 * time.Millisecond
 
 func openWAL(dir string, segmentBytes int, log hclog.Logger, files walFS) (*deferredTruncation, error) {

@@ -164,8 +164,8 @@ func TestWALReportsCauseOfFailedRepair(t *testing.T) {
 	}
 }
 
-// TestWALRecoversFromKillDuringSegmentRotation opens a log whose newest segment is full while the metadata does not yet list
-// the next one.
+// TestWALRecoversFromKillDuringSegmentRotation opens a log whose newest segment is full while the metadata does not yet
+// list the next one.
 func TestWALRecoversFromKillDuringSegmentRotation(t *testing.T) {
 	dir, disk := t.TempDir(), &faultyDisk{}
 	disk.heal()

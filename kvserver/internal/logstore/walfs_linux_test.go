@@ -14,8 +14,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestOpeningWALSegmentDoesNotReadUnwrittenSpace checks that opening a segment does not read its preallocated space. A node
-// waits for the open at startup, and when a new leader truncates its log.
+// TestOpeningWALSegmentDoesNotReadUnwrittenSpace checks that opening a segment does not read its preallocated space. A
+// node waits for the open at startup, and when a new leader truncates its log.
 func TestOpeningWALSegmentDoesNotReadUnwrittenSpace(t *testing.T) {
 	const size = 256 << 20
 	dir, files := t.TempDir(), walFS{FS: fs.New()}
@@ -54,8 +54,8 @@ func TestOpeningWALSegmentDoesNotReadUnwrittenSpace(t *testing.T) {
 	}
 }
 
-// TestOpeningWALSegmentSyncsItsDirtyPages checks that a segment has no dirty pages after it is opened. A kill can leave a complete
-// commit only in the page cache.
+// TestOpeningWALSegmentSyncsItsDirtyPages checks that a segment has no dirty pages after it is opened. A kill can leave
+// a complete commit only in the page cache.
 func TestOpeningWALSegmentSyncsItsDirtyPages(t *testing.T) {
 	dir, disk := t.TempDir(), &faultyDisk{}
 	disk.heal()

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// A failingWriter fails its first writes with the errors in errs, and then succeeds. A write that fails with ENOMEM at an
-// odd offset still writes one byte.
+// A failingWriter fails its first writes with the errors in errs, and then succeeds. A write that fails with ENOMEM at
+// an odd offset still writes one byte.
 type failingWriter struct {
 	errs    []error
 	written string
