@@ -21,8 +21,8 @@ func (noopFSM) Apply(*raft.Log) any                 { return nil }
 func (noopFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
 func (noopFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
-// A testFollower is a real Raft node of a three-node cluster that uses this package's transport. The test acts as the other
-// two nodes.
+// A testFollower is a real Raft node of a three-node cluster that uses this package's transport. The test acts as the
+// other two nodes.
 type testFollower struct {
 	t        *testing.T
 	testPeer // the follower's own transport
@@ -215,8 +215,8 @@ func TestFollowerCommitsOnlyEntriesThatMatchTheLeader(t *testing.T) {
 	}
 }
 
-// TestFollowerResumesAfterSnapshotAndIgnoresOutdatedSnapshot checks that a follower continues from an installed snapshot,
-// whatever an earlier leader left in its log, and that a late snapshot does not roll its state back.
+// TestFollowerResumesAfterSnapshotAndIgnoresOutdatedSnapshot checks that a follower continues from an installed
+// snapshot, whatever an earlier leader left in its log, and that a late snapshot does not roll its state back.
 func TestFollowerResumesAfterSnapshotAndIgnoresOutdatedSnapshot(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run(log, func(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 //	reply    = a frame with the request's id and group, kind|replyBit, and body = error-text message
 //	snapshot = the request's frame, followed by as many raw bytes as the request announces
 //
-// A message is encoded as its fields in order (see coder.fields). Numbers are unsigned varints.
+// A message is encoded as its fields in order (see messageCoder.codeFields). Numbers are unsigned varints.
 const (
 	peerMagic       = "brk2"
 	frameHeaderSize = 10
@@ -106,8 +106,8 @@ func (c *messageCoder) codeHeader(h *raft.RPCHeader) {
 	c.codeBytes(&h.Addr)
 }
 
-// codeFields encodes or decodes the fields of m. It omits Leader, Candidate and Peers, which the Raft library keeps only
-// for compatibility with its older versions.
+// codeFields encodes or decodes the fields of m. It omits Leader, Candidate and Peers, which the Raft library keeps
+// only for compatibility with its older versions.
 func (c *messageCoder) codeFields(m any) {
 	switch m := m.(type) {
 	case *raft.AppendEntriesRequest:

@@ -15,10 +15,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestFollowerCatchesUpAfterAStalledDiskWrite makes a write to a follower's log hang and then fail, like an I/O timeout. With the
-// library's transport, the leader may then never send that follower another entry (hashicorp/raft#612): its pipeline
-// waits for a free slot, but the goroutine that frees slots exited after the follower's rejection. With
-// BROWNOUT_BUGS=1, the test also measures how often that happens.
+// TestFollowerCatchesUpAfterAStalledDiskWrite makes a write to a follower's log hang and then fail, like an I/O
+// timeout. With the library's transport, the leader may then never send that follower another entry
+// (hashicorp/raft#612): its pipeline waits for a free slot, but the goroutine that frees slots exited after the
+// follower's rejection. With BROWNOUT_BUGS=1, the test also measures how often that happens.
 func TestFollowerCatchesUpAfterAStalledDiskWrite(t *testing.T) {
 	tries := 3
 	if os.Getenv("BROWNOUT_BUGS") != "" {
@@ -52,7 +52,8 @@ func TestFollowerCatchesUpAfterAStalledDiskWrite(t *testing.T) {
 	t.Logf("kvserver's transport: the follower caught up in all of %d tries", tries)
 }
 
-// followerCatchesUpAfterStall reports whether a follower catches up within timeout after one disk stall, while its leader keeps writing.
+// followerCatchesUpAfterStall reports whether a follower catches up within timeout after one disk stall, while its
+// leader keeps writing.
 func followerCatchesUpAfterStall(t *testing.T, connect func() (raft.Transport, raft.ServerAddress), timeout time.Duration) bool {
 	t.Helper()
 	var nodes [2]*raft.Raft

@@ -333,8 +333,8 @@ func TestEntriesSentBeforeLeaderWriteAreNotSentAgain(t *testing.T) {
 	}
 }
 
-// TestHandshakeRejectsDifferentShardCountOrProtocolVersion checks that a connection is rejected if its handshake has a different number of shards
-// or another protocol version.
+// TestHandshakeRejectsDifferentShardCountOrProtocolVersion checks that a connection is rejected if its handshake has a
+// different number of shards or another protocol version.
 func TestHandshakeRejectsDifferentShardCountOrProtocolVersion(t *testing.T) {
 	l := newTestPeers(t, func(c *Config) { c.Groups = 2 })[0]
 	for _, tt := range []struct{ greeting, want string }{
