@@ -176,9 +176,9 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	eventually(t, "contact that the main loop knows of", func() bool { return n.raft.LastContact().After(before) })
 }
 
-// TestNodeRefusesVotesForOneLeaseAfterRestart checks that a restarted node grants no vote while a leader may still hold
+// TestNodeRefusesVotesForLeaseDurationAfterRestart checks that a restarted node grants no vote while a leader may still hold
 // a lease from a heartbeat that the node accepted before the restart.
-func TestNodeRefusesVotesForOneLeaseAfterRestart(t *testing.T) {
+func TestNodeRefusesVotesForLeaseDurationAfterRestart(t *testing.T) {
 	a, b, mem := newTestPeer(t, 0), newTestPeer(t, 0), raft.NewInmemStore()
 	const lease = 200 * time.Millisecond
 	for _, fresh := range []bool{true, false} {
