@@ -131,7 +131,7 @@ func TestPowerLossDuringAppendKeepsSyncedEntries(t *testing.T) {
 	}
 	t.Parallel()
 	const synced = 3000 // the segment's index for this many entries takes 24 sectors
-	for name, size := range map[string]int{"an append of a few sectors": 2000, "that fills the file": 1000 << 10} {
+	for name, size := range map[string]int{"of a few sectors": 2000, "that fills the file": 1000 << 10} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir, disk := t.TempDir(), &faultyDisk{}
