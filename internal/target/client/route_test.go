@@ -13,8 +13,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// A fakeStore is a fake cluster of three nodes in memory. Followers serve stale reads and redirect writes. The tests
-// run in virtual time.
+// A store is a fake cluster of three nodes in memory. Followers serve stale reads and redirect writes. The tests run in
+// virtual time.
 type store struct {
 	mu                sync.Mutex
 	leader            string          // the node that claims to lead
