@@ -16,6 +16,7 @@ type override struct {
 	env     map[string]string
 }
 
+// A nodeOverrides holds the override of each node. It is safe for concurrent use.
 type overrides struct {
 	mu     sync.Mutex
 	byNode map[string]override // keyed by node name
@@ -82,8 +83,8 @@ func (t *Target) Bring(commands ...[]string) error {
 	return nil
 }
 
-// ActionArgv expands an action's command to run on the node on. The placeholders {node.name}, {node.ip} and so on refer
-// to the node subject.
+// ActionArgv returns an action's command with its placeholders expanded for the node that runs it, which is on. The
+// placeholders {node.name}, {node.ip} and so on refer to subject, the node that the action is about.
 func ActionArgv(argv []string, on, subject *cluster.Node) []string {
 	if t, ok := on.Target().(interface{ step([]string) []string }); ok {
 		argv = t.step(argv)

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	magicBytes      = 256 // how much of a file the kernel reads to recognize its format
+	magicBytes      = 256 // formatHeaderBytes is how much of a file the kernel reads to recognize its format.
 	maxInterpreters = 5   // the longest chain of script interpreters, as in execve(2)
 )
 
@@ -46,7 +46,7 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, nil // the kernel can execute a file that is not readable
+		return nil, nil // The kernel can execute a file that is not readable.
 	}
 	defer f.Close()
 	head, err := io.ReadAll(io.LimitReader(f, magicBytes))
@@ -56,7 +56,7 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 	case len(head) == 0:
 		return nil, fmt.Errorf("%s is empty", path)
 	case bytes.HasPrefix(head, []byte("#!")):
-		if st.Mode()&0o004 == 0 { // the interpreter must be able to read the script
+		if st.Mode()&0o004 == 0 { // The interpreter must be able to read the script.
 			return nil, notExecutable(path)
 		}
 		return inspectScript(path, head, libraryPath, depth)
@@ -73,7 +73,7 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 		return nil, err
 	}
 	for _, file := range loaded {
-		more, _ := inspect(file, libraryPath, depth+1) // errors do not matter, because the kernel has loaded the file
+		more, _ := inspect(file, libraryPath, depth+1) // Errors do not matter, because the kernel has loaded the file.
 		needs = slices.Concat(needs, []string{file}, more)
 	}
 	return needs, nil
@@ -96,7 +96,7 @@ func inspectScript(path string, head []byte, libraryPath []string, depth int) (n
 		return nil, fmt.Errorf(`%s has Windows line endings, so the kernel looks for the interpreter %q: `+
 			`sed -i 's/\r$//' %[1]s`, path, interpreter)
 	case !strings.HasPrefix(interpreter, "/"):
-		return nil, nil // the path is relative to the node's working directory, so it cannot be checked
+		return nil, nil // The path is relative to the node's working directory, so it cannot be checked.
 	}
 	needs, err = inspect(interpreter, libraryPath, depth+1)
 	if err != nil {

@@ -27,7 +27,7 @@ func writeProgram(t *testing.T, name string, content []byte, mode os.FileMode) s
 	return path
 }
 
-// hostShell returns the bytes of /bin/sh, and what Inspect lists for it.
+// readHostShell returns the contents of /bin/sh, and the loader and libraries that [Inspect] lists for it.
 func hostShell(t *testing.T) (image []byte, files []string) {
 	t.Helper()
 	image, err := os.ReadFile("/bin/sh")
@@ -130,7 +130,7 @@ func TestInspectRejectsOnlyProgramsThatCannotRun(t *testing.T) {
 func TestInspectAsksTheKernelWithoutRunningTheProgram(t *testing.T) {
 	skipWithoutPtrace(t)
 	sh, _ := hostShell(t)
-	sh[elf.EI_VERSION] = 0x7f // debug/elf rejects this version, but the kernel ignores the field
+	sh[elf.EI_VERSION] = 0x7f // Package debug/elf rejects this version, but the kernel ignores the field.
 	if _, err := Inspect(writeProgram(t, "odd", sh, 0o755)); err != nil {
 		t.Errorf("a program with an invalid header that the kernel executes: %v", err)
 	}

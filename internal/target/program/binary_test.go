@@ -30,7 +30,7 @@ func TestInspectExplainsWhyProgramCannotRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	foreign := slices.Clone(self)
-	foreign[18], foreign[19] = byte(elf.EM_MIPS), 0 // overwrite the ELF header's e_machine field
+	foreign[18], foreign[19] = byte(elf.EM_MIPS), 0 // Overwrite the ELF header's e_machine field.
 	for _, tt := range []struct{ path, want string }{
 		{filepath.Join(dir, "none"), "no such file"},
 		{dir, "is a directory"},

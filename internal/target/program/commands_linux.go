@@ -58,7 +58,8 @@ func (t *Target) resolveCommands(dir string, setup []plan.Step) (err error) {
 	return err
 }
 
-// step returns a setup or action command with its host paths resolved, or argv itself if it was never resolved.
+// step returns a setup or action command with its host paths resolved, or argv itself if the command was never
+// resolved.
 func (t *Target) step(argv []string) []string {
 	if found, ok := t.resolvedCommands[fmt.Sprintf("%q", argv)]; ok {
 		return found
@@ -76,7 +77,8 @@ func isDotRelative(path string) bool {
 func (t *Target) resolveCommand(dir string, command []string, main bool) (argv []string, file string, err error) {
 	argv = slices.Clone(command)
 	for i, a := range argv[1:] {
-		// otherwise the argument may be a path in the sandbox
+		// Resolve only an existing host path that starts with ./ or ../, because any other argument may be a path in
+		// the sandbox.
 		if _, err := os.Stat(resolvePath(dir, a)); err == nil && isDotRelative(a) {
 			argv[i+1] = resolvePath(dir, a)
 			t.mounts = append(t.mounts, argv[i+1])
@@ -92,7 +94,7 @@ func (t *Target) resolveCommand(dir string, command []string, main bool) (argv [
 	_, missing := os.Stat(name)
 	switch {
 	case name == selfCommand:
-		file, _ = os.Executable() // the path is only recorded in the manifest, so an error does not matter
+		file, _ = os.Executable() // The path is only recorded in the run's manifest, so an error does not matter.
 		return argv, file, nil
 	case !main && (strings.Contains(name, "{") || (filepath.IsAbs(name) && (missing != nil || t.spec.Image != ""))):
 		return argv, "", nil

@@ -12,10 +12,10 @@ import (
 	"brownout/cluster"
 )
 
-// Dependencies finds the programs that texts mention, and returns in show the host files that a node needs to run them:
-// interpreters, shared libraries and installation prefixes. It follows scripts to the programs that they call. texts
-// may be command arguments, shell code, environment values or paths. path lists directories to append to the nodes'
-// PATH, for programs that are named without a directory and are found only in the caller's PATH.
+// Dependencies finds the programs that texts mention, and returns in mounts the host files that a node needs to run
+// them: interpreters, shared libraries and installation prefixes. It follows scripts to the programs that they call.
+// texts may be command arguments, shell code, environment values or paths. pathDirs lists directories to append to the
+// nodes' PATH, for programs that are named without a directory and are found only in the caller's PATH.
 //
 // The search reads scripts and never runs them, so it misses a path that a script computes.
 func Dependencies(texts ...string) (show, path []string) {
@@ -33,7 +33,7 @@ type dependencyScanner struct {
 	seen       map[string]bool // the words and files already examined
 }
 
-// maxScriptBytes is how much of a script is searched.
+// maxScriptBytes limits how much of a script is searched for dependencies.
 const maxScriptBytes = 256 << 10
 
 // scan adds the programs that the words of text name. If text is a script file, dir is its directory; otherwise dir is
@@ -48,14 +48,14 @@ func (d *dependencyScanner) scan(text, dir string) {
 		for word := range strings.FieldsFuncSeq(line, separator) {
 			variable, rest, hasSlash := strings.Cut(word, "/")
 			switch {
-			case variable == "-": // the default in a shell expansion such as ${VAR:-/default}
+			case variable == "-": // The word is the default value in a shell expansion such as ${VAR:-/default}.
 				d.add(word[1:])
 			case !hasSlash:
 				d.addFromCallerPath(word)
 			case variable == "":
 				d.add(word)
 			}
-			// a path such as $(dirname $0)/server or $HERE/server
+			// The word may be a path relative to the script, such as $(dirname $0)/server or $HERE/server.
 			if hasSlash && dir != "" && (variable == "" || variable[0] == '$') {
 				d.add(filepath.Join(dir, rest))
 			}
@@ -87,9 +87,9 @@ func (d *dependencyScanner) addFromCallerPath(name string) {
 // add adds path if it is a program, a library, a directory of either, or an installation prefix. Other files may be the
 // user's data, and are mounted only if the scenario lists them under "show".
 func (d *dependencyScanner) add(path string) {
-	path = filepath.Clean(strings.TrimSuffix(path, "/*")) // a Java class path may end in /*
+	path = filepath.Clean(strings.TrimSuffix(path, "/*")) // A Java class path may end in a wildcard.
 	top, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
-	// each node has its own copy of these directories
+	// Skip the directories of which each node has its own copy.
 	if d.seen[path] || slices.Contains([]string{"data", "dev", "proc", "sys"}, top) {
 		return
 	}
@@ -137,7 +137,7 @@ func isLibrary(name string) bool {
 }
 
 func hasLibraries(dir string) bool {
-	entries, _ := os.ReadDir(dir) // an unreadable directory counts as empty
+	entries, _ := os.ReadDir(dir) // An unreadable directory counts as empty.
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return isLibrary(e.Name()) })
 }
 

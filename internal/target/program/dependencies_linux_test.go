@@ -50,7 +50,7 @@ func TestDependencies(t *testing.T) {
 	} {
 		show, path := Dependencies(expand(tt.text))
 		show = slices.DeleteFunc(show, func(p string) bool {
-			// ignore the shell and its libraries
+			// Ignore the shell and its libraries.
 			return p != "/" && !strings.HasPrefix(p, dir) && !strings.HasPrefix(p, "/proc")
 		})
 		if strings.Join(show, " ") != expand(tt.show) || strings.Join(path, " ") != expand(tt.path) {

@@ -18,8 +18,9 @@ const (
 type elfObject struct {
 	machine elf.Machine
 	class   elf.Class
-	loader  string                  // PT_INTERP; "" for a static program
-	dynamic map[elf.DynTag][]string // DT_NEEDED, DT_RPATH and DT_RUNPATH, as far as they can be read
+	loader  string // the path of the dynamic loader (PT_INTERP), or "" for a static program
+	// dynamic holds the values of DT_NEEDED, DT_RPATH and DT_RUNPATH, as far as they can be read.
+	dynamic map[elf.DynTag][]string
 }
 
 func readObject(r io.ReaderAt) (*elfObject, error) {
@@ -39,7 +40,7 @@ func readObject(r io.ReaderAt) (*elfObject, error) {
 	return o, nil
 }
 
-// withoutSections reads an ELF file as if its header listed no sections.
+// A sectionlessReader reads an ELF file as if its header listed no sections.
 type withoutSections struct{ file io.ReaderAt }
 
 func (w withoutSections) ReadAt(b []byte, offset int64) (int, error) {
@@ -68,7 +69,8 @@ func dynamicStrings(f *elf.File, segment *elf.Prog) map[elf.DynTag][]string {
 		word = func(b []byte) uint64 { return uint64(f.ByteOrder.Uint32(b)) }
 	}
 	entries := map[elf.DynTag][]uint64{}
-	data, _ := io.ReadAll(io.LimitReader(segment.Open(), maxDynamicBytes)) // after an error, use the part that was read
+	// After an error, use the part that was read.
+	data, _ := io.ReadAll(io.LimitReader(segment.Open(), maxDynamicBytes))
 	for ; len(data) >= 2*size && elf.DynTag(word(data)) != elf.DT_NULL; data = data[2*size:] {
 		tag := elf.DynTag(word(data))
 		entries[tag] = append(entries[tag], word(data[size:]))

@@ -53,9 +53,10 @@ type response struct {
 	Result  *string         `json:"result"`  // the value that a get or a cas read; null if the key is absent
 	Swapped bool            `json:"swapped"` // whether a cas wrote its value
 	Data    history.Data    `json:"data"`
-	Leader  string          `json:"leader"` // with the outcome "fail", the node that serves writes
-	Error   string          `json:"error"`
-	Node    string          `json:"node"` // the name or address of the node that replied, for "endpoints: client"
+	// Leader names the node that serves writes. It is used only with the outcome "fail".
+	Leader string `json:"leader"`
+	Error  string `json:"error"`
+	Node   string `json:"node"` // the name or address of the node that replied, for "endpoints: client"
 }
 
 // NewDialer returns a dialer that starts one process of the user's client program for each client.
@@ -75,7 +76,7 @@ func NewDialer() *client.Dialer {
 			if l.nodes == nil {
 				l.nodes = func() []workload.Node { return nil }
 			}
-			return l, l.start() // start the process early, because an interpreter is slow to start
+			return l, l.start() // Start the process early, because an interpreter is slow to start.
 		},
 		Most: maxFinalReadClients,
 	}
@@ -110,7 +111,7 @@ func (l *execClient) start() error {
 			addrs = append(addrs, n.Addr)
 		}
 	}
-	nodes, _ := json.Marshal(l.nodes()) // these values cannot fail to encode
+	nodes, _ := json.Marshal(l.nodes()) // These values cannot fail to encode.
 	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1", "BROWNOUT_NODES="+string(nodes),
 		"BROWNOUT_ADDRS="+strings.Join(addrs, ","))
 	l.stderr = &stderrTail{log: secret.NewWriter(os.Stderr)}
@@ -153,7 +154,7 @@ func (l *execClient) sendWarmup(addr string) {
 	l.warmupSent = true
 	l.pending = 1
 	l.lastReply = time.Now()
-	// If the program has already exited, reading its reply reports that.
+	// If the program has already exited, the attempt to read its reply reports the exit.
 	_ = l.send(request{
 		Op: history.Get, Key: warmupKey, Node: l.nodeName(addr), Addr: addr, TimeoutMS: warmupTimeout.Milliseconds(),
 	})
@@ -308,7 +309,7 @@ func (l *execClient) awaitReply(ctx context.Context, deadline time.Time, req his
 			l.pending--
 			l.lastReply = time.Now()
 			a, err := l.parseReply(line, req)
-			if err != nil { // after a garbled line, replies can no longer be matched to requests
+			if err != nil { // After a garbled line, replies can no longer be matched to requests.
 				l.stop(0)
 				return client.Attempt{Result: client.Maybe, Err: err}
 			}

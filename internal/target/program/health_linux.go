@@ -25,7 +25,8 @@ func (t *Target) checkInitialHealth(ctx context.Context, n *cluster.Node) error 
 		return nil
 	}
 	t.prober.mu.Lock()
-	// This is about the node's start time, because the cluster polls such a node from its start.
+	// The time of the first probe approximates the node's start time, because the cluster polls such a node from its
+	// start.
 	started := t.prober.stateOf(n, readyProbe).created
 	t.prober.mu.Unlock()
 	if first := q.Health.Pause(0); time.Since(started) < first {

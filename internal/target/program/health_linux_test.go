@@ -16,10 +16,10 @@ func TestAwaitedHealthCheckFollowsDockerScheduleUntilItPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		health := &plan.HealthSchedule{Interval: 5 * time.Second, Awaited: true}
 		target := &Target{spec: plan.Program{Ready: plan.Question{Command: []string{}, Health: health}}}
-		n := new(cluster.Node) // this node cannot run a command, so the test supplies the results
+		n := new(cluster.Node) // This node cannot run a command, so the test supplies the results.
 		result := func(err error) { target.prober.stateOf(n, readyProbe).last = probeResult{at: time.Now(), err: err} }
 
-		result(nil) // a check that passed against a temporary server
+		result(nil) // Simulate a check that passed against a temporary server.
 		if err := target.Ready(t.Context(), n); !strings.Contains(fmt.Sprint(err), "first health check runs 5s after") {
 			t.Fatalf("before the first interval: %v", err)
 		}
@@ -38,7 +38,7 @@ func TestAwaitedHealthCheckFollowsDockerScheduleUntilItPasses(t *testing.T) {
 			t.Fatalf("after a check has passed: %v", err)
 		}
 
-		clear(target.prober.states) // simulate a restart
+		clear(target.prober.states) // Simulate a restart.
 		if err := target.checkInitialHealth(t.Context(), n); err != nil {
 			t.Errorf("after a restart, the schedule applies again: %v", err)
 		}

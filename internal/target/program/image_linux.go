@@ -41,7 +41,7 @@ func findInImage(image, name, path string) (inside, file string, err error) {
 		if err != nil {
 			return "", "", err
 		}
-		file = filepath.Join(image, inside) // prefer the unresolved path, because the user knows that name
+		file = filepath.Join(image, inside) // Prefer the unresolved path, because the user knows that name.
 		if same, err := filepath.EvalSymlinks(file); err != nil || same != real {
 			file = real
 		}

@@ -15,7 +15,7 @@ import (
 //
 // No instruction of the program runs. The traced child stops at the end of execve(2), and is killed there.
 func tryExec(path string) (interpreters []string, executes bool) {
-	runtime.LockOSThread() // this thread is the tracer, and the child dies with it
+	runtime.LockOSThread() // This thread is the tracer, and the child dies with it.
 	defer runtime.UnlockOSThread()
 	child, err := os.StartProcess(path, []string{path}, &os.ProcAttr{
 		Env: []string{},
@@ -35,7 +35,8 @@ func tryExec(path string) (interpreters []string, executes bool) {
 	if err != nil || !status.Stopped() || status.StopSignal() != syscall.SIGTRAP {
 		return nil, false
 	}
-	cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child.Pid)) // the list is best effort
+	// The list of interpreters is best effort, so ignore an error.
+	cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child.Pid))
 	for arg := range strings.SplitSeq(string(cmdline), "\x00") {
 		if filepath.IsAbs(arg) && arg != path {
 			interpreters = append(interpreters, arg)

@@ -16,7 +16,7 @@ import (
 // leaderWords are the responses with which a node reports that it is the leader.
 var leaderWords = []string{"leader", "master", "primary", "leading", "active", "true", "t", "yes"}
 
-// parseRole interprets the response of nodes[me] to the leader probe. The response is a role, or the leader's name,
+// parseRole interprets the response of nodes[self] to the leader probe. The response is a role, or the leader's name,
 // number or address.
 func parseRole(answer string, me int, nodes []Place) (role, leader string) {
 	text := strings.Trim(strings.ToLower(strings.TrimSpace(answer)), `"`)
@@ -38,7 +38,7 @@ func parseRole(answer string, me int, nodes []Place) (role, leader string) {
 	return cluster.RoleFollower, ""
 }
 
-// fixedRole returns the role of nodes[me] if the scenario names the primaries.
+// fixedRole returns the role of nodes[self] and the name of its leader, for a scenario that names the primaries itself.
 func fixedRole(primaries string, me int, nodes []Place) (role, leader string) {
 	for _, w := range selector.Parse(primaries).Words {
 		for _, n := range nodesInScope(w.Text, nodes) {

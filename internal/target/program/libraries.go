@@ -29,7 +29,7 @@ func sharedLibraries(path string, f *os.File, libraryPath []string) ([]string, e
 		return nil, formatError{fmt.Errorf("%s is for %s, and this host is %s",
 			path, strings.TrimPrefix(program.machine.String(), "EM_"), runtime.GOARCH)}
 	}
-	// the program is static, or its loader is relative to the node's working directory
+	// The program is static, or its loader is relative to the node's working directory.
 	if !filepath.IsAbs(program.loader) {
 		return nil, nil
 	}
@@ -37,7 +37,7 @@ func sharedLibraries(path string, f *os.File, libraryPath []string) ([]string, e
 		return nil, fmt.Errorf("%s needs the loader %s, which this host does not have: "+
 			"it was built for another C library", path, program.loader)
 	}
-	real, err := filepath.EvalSymlinks(path) // the loader derives $ORIGIN from the resolved path
+	real, err := filepath.EvalSymlinks(path) // The loader derives $ORIGIN from the resolved path.
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (s *librarySearch) expandDirs(path string, lists []string) (dirs []string) 
 	origin := strings.NewReplacer("${ORIGIN}", filepath.Dir(path), "$ORIGIN", filepath.Dir(path))
 	for _, list := range lists {
 		for dir := range strings.SplitSeq(origin.Replace(list), ":") {
-			// depends on $LIB, $PLATFORM or the working directory
+			// Skip a directory that depends on $LIB, $PLATFORM or the working directory.
 			if !filepath.IsAbs(dir) || strings.Contains(dir, "$") {
 				s.inexact = true
 				continue
@@ -127,7 +127,7 @@ func isSystemLoader(loader string) bool {
 
 // inLoaderCache reports whether ldconfig has registered a library, in whichever directory.
 func inLoaderCache(name string) bool {
-	cache, _ := os.ReadFile("/etc/ld.so.cache") // a host need not have this file
+	cache, _ := os.ReadFile("/etc/ld.so.cache") // A host need not have this file.
 	return bytes.Contains(cache, []byte("/"+name+"\x00"))
 }
 
@@ -135,9 +135,9 @@ func inLoaderCache(name string) bool {
 // ld.so.conf.
 func systemDirs(loader string) []string {
 	dirs := []string{"/lib", "/usr/lib", "/lib64", "/usr/lib64"}
-	files, _ := filepath.Glob("/etc/ld.so.conf.d/*.conf") // Glob fails only for a malformed pattern
+	files, _ := filepath.Glob("/etc/ld.so.conf.d/*.conf") // Glob fails only for a malformed pattern.
 	for _, p := range append(files, "/etc/ld.so.conf") {
-		b, _ := os.ReadFile(p) // a host need not have this file
+		b, _ := os.ReadFile(p) // A host need not have this file.
 		for line := range strings.Lines(string(b)) {
 			line = strings.TrimSpace(line)
 			if strings.HasPrefix(line, "/") {

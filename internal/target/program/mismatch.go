@@ -20,9 +20,9 @@ var followerWords = []string{
 
 // describeMismatch returns the error message for a response that does not match the probe's regular expression.
 func describeMismatch(probe string, q plan.Question, response []byte) string {
-	text, _ := jsonField(response, q.Field) // a missing field is reported separately
+	text, _ := jsonField(response, q.Field) // A missing field is reported separately.
 	head := fmt.Sprintf("target.%s.match `%s` does not match", probe, q.Match)
-	text = strings.TrimSpace(secret.Mask(text)) // mask secrets before truncation can split them
+	text = strings.TrimSpace(secret.Mask(text)) // Mask secrets before truncation can split them.
 	switch {
 	case text == "":
 		return head + " an empty answer"

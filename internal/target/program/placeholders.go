@@ -19,16 +19,18 @@ import (
 
 // A Place holds the values that placeholders expand to for one node.
 type Place struct {
-	Name      string
-	Number    int // the node's number, starting at 1
-	IP        netip.Addr
-	Group     string
-	Set       string // the name of the node's replica set
-	Port      int    // the client port; 0 if the node has none
+	Name   string
+	Number int // the node's number, starting at 1
+	IP     netip.Addr
+	Group  string
+	Set    string // the name of the node's replica set
+	Port   int    // the client port; 0 if the node has none
+	// Auxiliary is true for a node that is not a replica of the store, such as a proxy.
 	Auxiliary bool
 	// Absent is true for a replica that is not currently a member. Placeholders refer to such a node only by its own
 	// name.
-	Absent  bool
+	Absent bool
+	// Aliases lists the other host names and addresses by which the node is known.
 	Aliases []string
 }
 
@@ -48,13 +50,13 @@ var placeholderPattern = sync.OnceValue(func() *regexp.Regexp {
 // formatFieldPattern matches a field such as <ip> in the format of a list placeholder.
 var formatFieldPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<([a-z]+)>`) })
 
-// Expand replaces the placeholders in text for nodes[me], or for a command that runs outside the nodes if me is -1.
+// Expand replaces the placeholders in text for nodes[self], or for a command that runs outside the nodes if self is -1.
 //
-//	{name}, {number}, {ip}, {data}       for example n2, 2, 10.77.0.2, /data
-//	{peers <name>=http://<ip>:2380}      the node's replica set (an auxiliary node's group), separated by commas
-//	{others <ip>:7000}                   like peers, but without this node
-//	{lines server.<number>=<ip>:2888}    like peers, but one node per line
-//	{primary.ip}, {standby.peers <ip>}   values of a group, a node or "all" replicas; a scalar is the first node's
+//	{name}, {number}, {ip}, {data}        for example n2, 2, 10.77.0.2, /data
+//	{peers <name>=http://<ip>:2380}       the node's replica set (an auxiliary node's group), separated by commas
+//	{others <ip>:7000}                    like peers, but without this node
+//	{lines server.<number>=<ip>:2888}     like peers, but one node per line
+//	{primary.ip}, {standby.peers <ip>}    values of a group, a node or "all" replicas; a scalar is the first node's
 //
 // {{name}} yields the literal text {name}. Anything that is not a placeholder is left unchanged, because files may hold
 // JSON or scripts.
@@ -207,7 +209,7 @@ func Split(text string) ([]string, error) {
 	var out []string
 	var word []rune
 	begun := false
-	open := rune(0) // the opening quote or brace that is not closed yet; 0 if none
+	open := rune(0) // open is the opening quote or brace that has not been closed yet, or 0 if there is none.
 	for _, r := range text {
 		switch {
 		case open == '{':
@@ -277,7 +279,7 @@ func Planned(t plan.Target) (all []Place) {
 	ports := map[string]int{}
 	instances := map[string][]plan.Instance{}
 	for _, g := range t.NodeGroups() {
-		count := min(g.Count, cluster.MaxNodes) // t may be invalid
+		count := min(g.Count, cluster.MaxNodes) // Limit the count, because t may be invalid.
 		groups = append(groups, cluster.Group{Name: g.Name, Count: count, Serves: g.Serves, Hostname: g.Hostname})
 		if p := t.Of(g).Program; p != nil {
 			ports[g.Name] = p.Port
@@ -321,8 +323,8 @@ func ExpandAll(argv []string, n *cluster.Node) []string {
 	return ExpandFor(argv, slices.Index(n.All(), n), Places(n))
 }
 
-// configuredIP returns the address of the node o to use in n's configuration. If o is another node, this is its
-// original address, because n's configuration is not updated when o's address changes.
+// configuredIP returns the address of the node peer to use in n's configuration. If peer is another node, this is its
+// original address, because n's configuration is not updated when a peer's address changes.
 func configuredIP(o, n *cluster.Node) netip.Addr {
 	if o == n {
 		return n.IP4()
@@ -330,7 +332,8 @@ func configuredIP(o, n *cluster.Node) netip.Addr {
 	return o.FirstIP4()
 }
 
-// expandConfig is [ExpandAll] for the command, environment and files that n starts with.
+// expandConfig is like [ExpandAll], for the command, environment and files that n starts with. It uses the original
+// addresses of the other nodes.
 func expandConfig(argv []string, n *cluster.Node) []string {
 	places := Places(n)
 	for i, o := range n.All() {

@@ -23,13 +23,13 @@ type pollPace struct {
 	minPause, maxPause time.Duration
 }
 
-// maxEagerRuns is how many failed runs of a ready command are retried at eagerPace.
+// maxEagerRuns is how many failed runs of a readiness command are retried at eagerPace.
 const maxEagerRuns = 4
 
 var (
 	eagerPace   = pollPace{1, 15 * time.Millisecond, time.Second}  // used just after a node has opened its port
 	waitingPace = pollPace{2, 100 * time.Millisecond, time.Second} // used while waiting for readiness, or for a leader
-	// used for the leader; the maximum bounds how late a demotion is seen
+	// leaderPace is used to poll the leader. Its maximum pause bounds how late a demotion is noticed.
 	leaderPace   = pollPace{20, 500 * time.Millisecond, 3 * time.Second}
 	followerPace = pollPace{20, 500 * time.Millisecond, 20 * time.Second} // used while another node is the leader
 )
@@ -115,14 +115,14 @@ func (ps *prober) run(ctx context.Context, n *cluster.Node, probe string, q plan
 		return last
 	}
 	ps.mu.Lock()
-	if p.last.at != last.at { // another caller's run has just ended
+	if p.last.at != last.at { // Another caller's run has just ended, so use its result.
 		defer ps.mu.Unlock()
 		return p.last
 	}
 	if p.running == nil {
 		p.running = make(chan struct{})
 		p.runStart = time.Now()
-		// the goroutine ends at the command's timeout, or when the sandbox stops
+		// The goroutine ends at the command's timeout, or when the sandbox stops.
 		go ps.runOnce(context.WithoutCancel(ctx), p, probe, q)
 	}
 	done := p.running
@@ -186,6 +186,7 @@ func (t *Target) leads(n *cluster.Node) bool {
 	return t.prober.stateOf(n, leaderProbe).isLeader && n.Running()
 }
 
+// recordAnswer stores a as the latest result of one of n's probes.
 func (ps *prober) record(n *cluster.Node, a Answer) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()

@@ -53,7 +53,7 @@ func (p *portDiagnoser) explain(err error, n *cluster.Node, port int) error {
 	l := p.listeners[n.Name()]
 	if time.Since(l.takenAt) >= listenersMaxAge {
 		l = listenerSnapshot{takenAt: time.Now()}
-		if s, err := tcpdiag.Open(n.NetNS()); err == nil { // the explanation is optional
+		if s, err := tcpdiag.Open(n.NetNS()); err == nil { // The explanation is optional, so ignore errors.
 			l.addrs, _ = s.Listening()
 			_ = s.Close()
 		}

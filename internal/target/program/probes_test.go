@@ -91,7 +91,7 @@ func TestParseRoleFromProbeResponse(t *testing.T) {
 		{plan.Question{}, "f\n", "follower "},
 		{plan.Question{}, `"10.77.0.1:4001"`, "follower n1"},
 		{plan.Question{}, "db3:27017", "follower n3"},
-		{plan.Question{}, "n4", "follower "}, // n4 is the pool, which cannot be the leader
+		{plan.Question{}, "n4", "follower "}, // n4 is the connection pool, which cannot be the leader.
 		{plan.Question{Field: "a.b"}, `{"a":{"b":true}}`, "leader n2"},
 		{plan.Question{Match: `^role:(\w+)`}, "# Replication\r\nrole:master\r\n", "leader n2"},
 		{plan.Question{Match: `^0$`}, "0\n", "leader n2"},

@@ -37,7 +37,7 @@ type Target struct {
 	ports       portDiagnoser
 
 	resolvedCommands map[string][]string // setup and action commands with host paths, keyed by their text in the plan
-	path             string              // the nodes' PATH; "" for the default
+	path             string              // the nodes' PATH, or "" for the default
 	dir              string              // the scenario's directory
 	overrides        overrides
 	hasRoles         atomic.Bool
@@ -154,7 +154,7 @@ func (t *Target) Protocol() (string, map[string]string) {
 	if t.client != Lines {
 		return t.client, map[string]string{client.OptionForeign: "true"}
 	}
-	argv, _ := json.Marshal(t.spec.Client) // strings always encode
+	argv, _ := json.Marshal(t.spec.Client) // Strings cannot fail to encode.
 	return Lines, map[string]string{argvOption: string(argv)}
 }
 

@@ -23,8 +23,8 @@ import (
 // Ready implements [cluster.Prober].
 func (t *Target) Ready(ctx context.Context, n *cluster.Node) error { return t.ready(ctx, n, true) }
 
-// ready returns an error if a node is not ready. Unless fresh is set, a ready command that has passed does not run
-// again for the same process, so that it adds no load during the timeline.
+// checkReady returns an error if a node is not ready. Unless fresh is set, a readiness command that has passed does not
+// run again for the same process, so that it adds no load during the experiment.
 func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 	if err := t.checkInitialHealth(ctx, n); err != nil {
 		return err
@@ -103,8 +103,8 @@ func checkResponse(response []byte, q plan.Question) error {
 	return nil
 }
 
-// httpProbe sends q's HTTP request, and returns a description of the request and the response body. For lenient, see
-// [httpRefusal].
+// httpProbe sends q's HTTP request, and returns a description of the request and the response body. For the meaning of
+// lenient, see [httpAccessRefusal].
 func (t *Target) httpProbe(
 	ctx context.Context, n *cluster.Node, q plan.Question, lenient bool,
 ) (asked string, body []byte, err error) {

@@ -11,13 +11,14 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// Slots returns the slot ranges that the nodes reported at their start; nil unless they are a Redis Cluster.
+// Slots returns the slot ranges that the nodes reported at their start. It returns nil unless the nodes are a Redis
+// Cluster.
 func (t *Target) Slots() plan.Slots { return t.redis.Slots() }
 
 // Shards implements [cluster.Sharded].
 func (t *Target) Shards() int { return max(len(t.Slots()), 1) }
 
-// redisStatus queries a server's role, or its roles in a Redis Cluster. It sets a.Asked and a.Err.
+// redisStatus queries a server's role, or its roles in a Redis Cluster. It records the request and any error in a.
 func (t *Target) redisStatus(ctx context.Context, n *cluster.Node, a *Answer) (st cluster.Status, response []byte) {
 	a.Asked = "ROLE"
 	st = cluster.Status{Node: n.Name(), Ready: true}

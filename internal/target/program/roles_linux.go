@@ -99,7 +99,8 @@ func describeStatus(st cluster.Status) string {
 	return st.Role
 }
 
-// leaderInterval returns the pause after a run of the leader command. The pause is short only while there is no leader.
+// leaderPollInterval returns the pause after a run of the leader probe's command. The pause is short only while there
+// is no leader.
 func (t *Target) leaderInterval(n *cluster.Node, s probeResult) time.Duration {
 	if t.spec.Leader.Interval > 0 {
 		return t.spec.Leader.Interval
@@ -121,7 +122,7 @@ func (t *Target) leaderInterval(n *cluster.Node, s probeResult) time.Duration {
 // roles themselves.
 func (t *Target) HasRoles() bool { return t.hasRoles.Load() && t.Slots() == nil }
 
-// LeaderOf returns the node that n names as the leader, "" for none.
+// LeaderOf returns the node that n names as the leader, or "" if n names none.
 func (t *Target) LeaderOf(ctx context.Context, n *cluster.Node) (string, error) {
 	st, err := t.Status(ctx, n)
 	if st.Role == cluster.RoleLeader {

@@ -57,7 +57,7 @@ func needsShell(text string) bool {
 
 func isScript(argv []string) bool { return len(argv) == 3 && slices.Equal(argv[:2], shellArgv) }
 
-// scriptPath matches a relative path in a script, with the character before it.
+// scriptPathPattern matches a relative path in a script, with the character before it.
 var scriptPath = regexp.MustCompile(`(^|[\s<=(;&|@"'])\.\.?/[^\s;&|<>()'"]+`)
 
 // ReplacePaths applies replace to each path in a script that begins with ./ or ../ and exists in dir.
@@ -90,7 +90,8 @@ func Path(env map[string]string) string {
 	return strings.Join(dirs, ":")
 }
 
-// StepArgv returns a command for n, with its placeholders expanded and, for a setup step, the host's paths.
+// StepArgv returns the arguments of a command to run on n, with its placeholders expanded. For a setup step, paths are
+// resolved on the host.
 func StepArgv(n *cluster.Node, argv []string) []string {
 	if t, ok := n.Target().(interface{ step([]string) []string }); ok {
 		argv = t.step(argv)

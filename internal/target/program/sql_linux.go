@@ -23,11 +23,11 @@ const loginGrace = 2 * time.Second
 // An sqlProbe asks the nodes of an SQL database for their readiness and roles.
 type sqlProbe struct {
 	sqldb.Probe
-	lastQueryOK  sync.Map // by node name: whether the latest role query succeeded
-	refusedSince sync.Map // by node name: when the current streak of refused logins began
+	lastQueryOK  sync.Map // lastQueryOK records, by node name, whether the latest role query succeeded.
+	refusedSince sync.Map // refusedSince records, by node name, when the current streak of refused logins began.
 }
 
-// newSQLProbe returns nil if the program has no SQL client.
+// newSQLProbe returns a probe for the program's database, or nil if the program has no SQL client.
 func newSQLProbe(p plan.Program) *sqlProbe {
 	protocol := plan.ProtocolOf(p.Client...)
 	if !protocol.SQL {
@@ -51,11 +51,12 @@ func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, erro
 	return role, err
 }
 
-// sqlReady replaces the TCP probe: PostgreSQL listens during its recovery, and MySQL blocks a host that connects
-// without logging in. A refused login counts as ready, since a setup step may create the user.
+// sqlReady returns an error if an SQL server is not ready. It replaces the TCP probe: PostgreSQL listens during its
+// recovery, and MySQL blocks a host that connects without logging in. A refused login counts as ready, since a setup
+// step may create the user.
 func (t *Target) sqlReady(ctx context.Context, n *cluster.Node, fresh bool) error {
 	if answered, _ := t.sql.lastQueryOK.Load(n.Name()); answered == true && !fresh {
-		return nil // the caller runs sqlStatus next, which connects anyway
+		return nil // The caller runs sqlStatus next, which connects anyway.
 	}
 	if _, err := t.sqlRole(ctx, n); !access.Refused(err) {
 		return err
@@ -63,7 +64,7 @@ func (t *Target) sqlReady(ctx context.Context, n *cluster.Node, fresh bool) erro
 	return nil
 }
 
-// sqlStatus queries whether a server is writable. It sets a.Asked and a.Err.
+// sqlStatus queries whether a server is writable. It records the request and any error in a.
 func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *Answer) (st cluster.Status, response []byte) {
 	role, err := t.sqlRole(ctx, n)
 	a.Asked = "SQL: is the node writable?"
@@ -73,7 +74,7 @@ func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *Answer) (st 
 		t.sql.refusedSince.Delete(n.Name())
 	} else if first, _ := t.sql.refusedSince.LoadOrStore(n.Name(),
 		time.Now()); time.Since(first.(time.Time)) < loginGrace {
-		a.Err = errors.New(err.Error()) // during the grace period, hide the refusal, which would end the run
+		a.Err = errors.New(err.Error()) // During the grace period, hide the refusal, which would end the run.
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleFollower, RoleOnly: true}
 	if role.Leads {

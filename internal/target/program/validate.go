@@ -26,7 +26,8 @@ var clientHints = map[string]string{
 	"nats":       "use target.kind: nats, or name a client program",
 }
 
-// Check validates the program of nodes[me]. Each Mistake's Setting is a field of target.
+// Check validates the program of nodes[self]. In each returned [kind.Mistake], Setting names a field of the scenario's
+// target section.
 func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 	bad := func(field, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
