@@ -14,14 +14,14 @@ import (
 
 // isProbedOverTLS reports whether the leader probe connects to n's client port with TLS. In that case a plain TCP
 // readiness probe adds no information, and the node would log each such connection as an error.
-func (t *Target) probedOverTLS(n *cluster.Node) bool {
-	return n.Access().HasTLS() && n.Serves() && !t.spec.Leader.Asked() && plan.ProtocolOf(t.client).Roles &&
+func (t *Target) isProbedOverTLS(n *cluster.Node) bool {
+	return n.Access().HasTLS() && n.Serves() && !t.spec.Leader.Asked() && plan.ProtocolOf(t.clientProtocol).Roles &&
 		t.hasRoles.Load()
 }
 
 // httpAccessRefusal returns the [access.RefusedError] that caused an HTTP probe's error, or nil. A lenient probe
 // accepts any status below 500, except a 401 that rejects the login configured in the scenario.
-func httpRefusal(ctx context.Context, n *cluster.Node, addr string, lenient bool, err error) error {
+func httpAccessRefusal(ctx context.Context, n *cluster.Node, addr string, lenient bool, err error) error {
 	a := n.Access()
 	e, answered := errors.AsType[*inside.StatusError](err)
 	switch {

@@ -17,13 +17,13 @@ type override struct {
 }
 
 // A nodeOverrides holds the override of each node. It is safe for concurrent use.
-type overrides struct {
+type nodeOverrides struct {
 	mu     sync.Mutex
 	byNode map[string]override // keyed by node name
 }
 
 // swap replaces a node's override with the result of next, and returns the previous override.
-func (o *overrides) swap(node string, next func(override) override) override {
+func (o *nodeOverrides) swap(node string, next func(override) override) override {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.byNode == nil {
@@ -75,8 +75,8 @@ func (t *Target) Bring(commands ...[]string) error {
 		}
 		t.resolvedCommands[fmt.Sprintf("%q", argv)] = found
 		if t.spec.Image == "" {
-			show, _ := Dependencies(found...)
-			t.mounts = append(t.mounts, show...)
+			mounts, _ := Dependencies(found...)
+			t.mounts = append(t.mounts, mounts...)
 		}
 	}
 	t.mounts = slices.Compact(slices.Sorted(slices.Values(t.mounts)))

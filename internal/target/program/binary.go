@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	magicBytes      = 256 // formatHeaderBytes is how much of a file the kernel reads to recognize its format.
-	maxInterpreters = 5   // the longest chain of script interpreters, as in execve(2)
+	formatHeaderBytes   = 256 // formatHeaderBytes is how much of a file the kernel reads to recognize its format.
+	maxInterpreterDepth = 5   // the longest chain of script interpreters, as in execve(2)
 )
 
 // Inspect returns the interpreter and shared libraries that a host program needs, or an error if a node cannot run the
@@ -40,16 +40,16 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 	case !st.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	case st.Mode()&0o001 == 0:
-		return nil, notExecutable(path)
-	case depth > maxInterpreters:
-		return nil, fmt.Errorf("%s: scripts name each other as interpreters more than %d times", path, maxInterpreters)
+		return nil, notExecutableError(path)
+	case depth > maxInterpreterDepth:
+		return nil, fmt.Errorf("%s: scripts name each other as interpreters more than %d times", path, maxInterpreterDepth)
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, nil // The kernel can execute a file that is not readable.
 	}
 	defer f.Close()
-	head, err := io.ReadAll(io.LimitReader(f, magicBytes))
+	head, err := io.ReadAll(io.LimitReader(f, formatHeaderBytes))
 	switch {
 	case err != nil:
 		return nil, err
@@ -57,13 +57,13 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 		return nil, fmt.Errorf("%s is empty", path)
 	case bytes.HasPrefix(head, []byte("#!")):
 		if st.Mode()&0o004 == 0 { // The interpreter must be able to read the script.
-			return nil, notExecutable(path)
+			return nil, notExecutableError(path)
 		}
 		return inspectScript(path, head, libraryPath, depth)
 	case bytes.HasPrefix(head, []byte(elf.ELFMAG)):
 		needs, err = sharedLibraries(path, f, libraryPath)
 	default:
-		err = formatError{unknownFormat(path, head)}
+		err = formatError{unknownFormatError(path, head)}
 	}
 	if _, isFormatErr := errors.AsType[formatError](err); !isFormatErr {
 		return needs, err
@@ -79,7 +79,7 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 	return needs, nil
 }
 
-func notExecutable(path string) error {
+func notExecutableError(path string) error {
 	return fmt.Errorf("%s is not executable by all users, and each node has its own user: chmod a+rx %[1]s", path)
 }
 
@@ -105,7 +105,7 @@ func inspectScript(path string, head []byte, libraryPath []string, depth int) (n
 	return append([]string{interpreter}, needs...), nil
 }
 
-func unknownFormat(path string, head []byte) error {
+func unknownFormatError(path string, head []byte) error {
 	switch {
 	case bytes.HasPrefix(head, []byte("MZ")):
 		return fmt.Errorf("%s is a program for Windows; build one for linux/%s", path, runtime.GOARCH)

@@ -28,7 +28,7 @@ func writeProgram(t *testing.T, name string, content []byte, mode os.FileMode) s
 }
 
 // readHostShell returns the contents of /bin/sh, and the loader and libraries that [Inspect] lists for it.
-func hostShell(t *testing.T) (image []byte, files []string) {
+func readHostShell(t *testing.T) (image []byte, files []string) {
 	t.Helper()
 	image, err := os.ReadFile("/bin/sh")
 	if err != nil {
@@ -57,8 +57,8 @@ func skipWithoutPtrace(t *testing.T) {
 	_ = cmd.Wait()
 }
 
-func TestInspectIgnoresSectionHeaders(t *testing.T) {
-	sh, want := hostShell(t)
+func TestLibrariesAreFoundDespiteDamagedELFSectionHeaders(t *testing.T) {
+	sh, want := readHostShell(t)
 	order := binary.NativeEndian
 	table := order.Uint64(sh[40:])
 	for name, damage := range map[string]func(b []byte){
@@ -76,7 +76,7 @@ func TestInspectIgnoresSectionHeaders(t *testing.T) {
 	}
 }
 
-func TestInspectReadsScriptsAsTheKernelDoes(t *testing.T) {
+func TestShebangLineIsParsedAsTheKernelDoes(t *testing.T) {
 	for line, wantErr := range map[string]string{
 		"#!/bin/sh\t-e\n":     "",
 		"#! \t/bin/sh -e  \n": "",
@@ -103,8 +103,8 @@ func TestInspectReadsScriptsAsTheKernelDoes(t *testing.T) {
 	}
 }
 
-func TestInspectRejectsOnlyProgramsThatCannotRun(t *testing.T) {
-	sh, files := hostShell(t)
+func TestBinaryInspectionRejectsOnlyProgramsThatCannotRun(t *testing.T) {
+	sh, files := readHostShell(t)
 	if _, err := Inspect(writeProgram(t, "unreadable", sh, 0o711)); err != nil {
 		t.Errorf("a program that others may only execute: %v", err)
 	}
@@ -127,9 +127,9 @@ func TestInspectRejectsOnlyProgramsThatCannotRun(t *testing.T) {
 	}
 }
 
-func TestInspectAsksTheKernelWithoutRunningTheProgram(t *testing.T) {
+func TestTrialExecLoadsProgramWithoutRunningIt(t *testing.T) {
 	skipWithoutPtrace(t)
-	sh, _ := hostShell(t)
+	sh, _ := readHostShell(t)
 	sh[elf.EI_VERSION] = 0x7f // Package debug/elf rejects this version, but the kernel ignores the field.
 	if _, err := Inspect(writeProgram(t, "odd", sh, 0o755)); err != nil {
 		t.Errorf("a program with an invalid header that the kernel executes: %v", err)
@@ -143,7 +143,7 @@ func TestInspectAsksTheKernelWithoutRunningTheProgram(t *testing.T) {
 	}
 }
 
-func TestReadObjectParses32BitELF(t *testing.T) {
+func TestLoaderAndLibrariesAreReadFrom32BitELF(t *testing.T) {
 	const base, strtab, dynamic = 0x8000, 52 + 3*32, 52 + 3*32 + 16
 	var image bytes.Buffer
 	for _, part := range []any{
@@ -163,7 +163,7 @@ func TestReadObjectParses32BitELF(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	o, err := readObject(bytes.NewReader(image.Bytes()))
+	o, err := readELFObject(bytes.NewReader(image.Bytes()))
 	if err != nil || o.loader != "/ld.so" || !slices.Equal(o.dynamic[elf.DT_NEEDED], []string{"libab.so"}) {
 		t.Errorf("readObject = %+v, %v", o, err)
 	}

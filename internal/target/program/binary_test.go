@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestInspectExplainsWhyProgramCannotRun(t *testing.T) {
+func TestBinaryInspectionExplainsWhyProgramCannotRun(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs programs of Linux")
 	}
@@ -50,7 +50,7 @@ func TestInspectExplainsWhyProgramCannotRun(t *testing.T) {
 	}
 }
 
-func TestInspectFindsLibraries(t *testing.T) {
+func TestBinaryInspectionFindsSharedLibraries(t *testing.T) {
 	if _, err := os.Stat("/bin/sh"); os.IsNotExist(err) || runtime.GOOS != "linux" {
 		t.Skip("needs /bin/sh")
 	}

@@ -49,8 +49,8 @@ func (t *Target) resolveCommands(dir string, setup []plan.Step) (err error) {
 		t.resolvedCommands[key] = s.Command
 	}
 	if t.spec.Image == "" {
-		show, path := Dependencies(texts...)
-		t.mounts = append(t.mounts, show...)
+		mounts, path := Dependencies(texts...)
+		t.mounts = append(t.mounts, mounts...)
 		t.path = strings.Join(append(dirs, path...), ":")
 	}
 	slices.Sort(t.mounts)

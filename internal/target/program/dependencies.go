@@ -18,19 +18,19 @@ import (
 // nodes' PATH, for programs that are named without a directory and are found only in the caller's PATH.
 //
 // The search reads scripts and never runs them, so it misses a path that a script computes.
-func Dependencies(texts ...string) (show, path []string) {
+func Dependencies(texts ...string) (mounts, pathDirs []string) {
 	d := dependencyScanner{seen: map[string]bool{}}
 	for _, text := range texts {
 		d.scan(text, "")
 	}
-	slices.Sort(d.show)
-	return slices.Compact(d.show), d.path
+	slices.Sort(d.mounts)
+	return slices.Compact(d.mounts), d.pathDirs
 }
 
 // A dependencyScanner collects the results of [Dependencies].
 type dependencyScanner struct {
-	show, path []string
-	seen       map[string]bool // the words and files already examined
+	mounts, pathDirs []string
+	seen             map[string]bool // the words and files already examined
 }
 
 // maxScriptBytes limits how much of a script is searched for dependencies.
@@ -78,8 +78,8 @@ func (d *dependencyScanner) addFromCallerPath(name string) {
 			return
 		}
 	}
-	if !slices.Contains(d.path, filepath.Dir(file)) {
-		d.path = append(d.path, filepath.Dir(file))
+	if !slices.Contains(d.pathDirs, filepath.Dir(file)) {
+		d.pathDirs = append(d.pathDirs, filepath.Dir(file))
 	}
 	d.add(file)
 }
@@ -98,13 +98,13 @@ func (d *dependencyScanner) add(path string) {
 	switch {
 	case err != nil:
 	case st.IsDir() && isInstallPrefix(path):
-		d.show = append(d.show, path)
+		d.mounts = append(d.mounts, path)
 	case st.IsDir() && isBinDir(path):
-		d.show = append(d.show, path)
+		d.mounts = append(d.mounts, path)
 		d.add(filepath.Dir(path))
 	case st.IsDir() && strings.HasPrefix(filepath.Base(path), "lib") && hasLibraries(path),
 		st.Mode().IsRegular() && isLibrary(path):
-		d.show = append(d.show, path)
+		d.mounts = append(d.mounts, path)
 	case st.Mode().IsRegular() && st.Mode()&0o111 != 0:
 		d.addProgram(path)
 	}
@@ -115,7 +115,7 @@ func (d *dependencyScanner) addProgram(path string) {
 	if err != nil && len(needs) == 0 {
 		return
 	}
-	d.show = append(append(d.show, path), needs...)
+	d.mounts = append(append(d.mounts, path), needs...)
 	if dir := filepath.Dir(path); isBinDir(dir) {
 		d.add(filepath.Dir(dir))
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestDependencies(t *testing.T) {
+func TestDependenciesAreFoundThroughScriptsAndSymlinks(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

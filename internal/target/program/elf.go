@@ -23,8 +23,8 @@ type elfObject struct {
 	dynamic map[elf.DynTag][]string
 }
 
-func readObject(r io.ReaderAt) (*elfObject, error) {
-	f, err := elf.NewFile(withoutSections{r})
+func readELFObject(r io.ReaderAt) (*elfObject, error) {
+	f, err := elf.NewFile(sectionlessReader{r})
 	if err != nil {
 		return nil, err
 	}
@@ -41,9 +41,9 @@ func readObject(r io.ReaderAt) (*elfObject, error) {
 }
 
 // A sectionlessReader reads an ELF file as if its header listed no sections.
-type withoutSections struct{ file io.ReaderAt }
+type sectionlessReader struct{ file io.ReaderAt }
 
-func (w withoutSections) ReadAt(b []byte, offset int64) (int, error) {
+func (w sectionlessReader) ReadAt(b []byte, offset int64) (int, error) {
 	n, err := w.file.ReadAt(b, offset)
 	fields := [][2]int64{{40, 48}, {58, 64}} // the byte ranges of e_shoff, and of e_shentsize through e_shstrndx
 	var class [1]byte
@@ -81,7 +81,7 @@ func dynamicStrings(f *elf.File, segment *elf.Prog) map[elf.DynTag][]string {
 	values := map[elf.DynTag][]string{}
 	for _, tag := range []elf.DynTag{elf.DT_NEEDED, elf.DT_RPATH, elf.DT_RUNPATH} {
 		for _, offset := range entries[tag] {
-			if s := loadedString(f, entries[elf.DT_STRTAB][0]+offset); s != "" {
+			if s := stringAtVirtualAddr(f, entries[elf.DT_STRTAB][0]+offset); s != "" {
 				values[tag] = append(values[tag], s)
 			}
 		}
@@ -89,8 +89,8 @@ func dynamicStrings(f *elf.File, segment *elf.Prog) map[elf.DynTag][]string {
 	return values
 }
 
-// loadedString returns the string at a virtual address, or "".
-func loadedString(f *elf.File, addr uint64) string {
+// stringAtVirtualAddr returns the string at a virtual address, or "".
+func stringAtVirtualAddr(f *elf.File, addr uint64) string {
 	for _, p := range f.Progs {
 		if p.Type == elf.PT_LOAD && addr-p.Vaddr < p.Filesz {
 			return stringAt(p, int64(addr-p.Vaddr))

@@ -87,19 +87,19 @@ const maxFinalReadClients = 8
 
 // An execClient sends operations through one process of the user's client program.
 type execClient struct {
-	argv        []string
-	isolation   string
-	endpoints   []workload.Endpoint
-	nodes       func() []workload.Node
-	currentAddr func(addr string) string // returns a node's current address; see [workload.Cluster.CurrentAddr]
-	launch      func(*exec.Cmd) error
-	cmd         *exec.Cmd // nil while the program is not running
-	stdin       io.WriteCloser
-	replies     chan []byte // the lines of standard output; closed at EOF
-	stderr      *stderrTail // keeps the end of the program's standard error
-	warmupSent  bool        // whether the warm-up request has been sent
-	pending     int         // the number of requests that have no reply yet
-	lastReply   time.Time   // the time of the last reply, or of the warm-up request
+	argv           []string
+	isolation      string
+	endpoints      []workload.Endpoint
+	nodes          func() []workload.Node
+	currentAddr    func(addr string) string // returns a node's current address; see [workload.Cluster.CurrentAddr]
+	launch         func(*exec.Cmd) error
+	cmd            *exec.Cmd // nil while the program is not running
+	stdin          io.WriteCloser
+	replies        chan []byte // the lines of standard output; closed at EOF
+	stderr         *stderrTail // keeps the end of the program's standard error
+	warmupSent     bool        // whether the warm-up request has been sent
+	pendingReplies int         // the number of requests that have no reply yet
+	lastReply      time.Time   // the time of the last reply, or of the warm-up request
 }
 
 // start starts the client program. Its standard error goes to the load generator's log.
@@ -141,7 +141,7 @@ func (l *execClient) start() error {
 	l.cmd = cmd
 	l.stdin = in
 	l.replies = answers
-	l.pending = 0
+	l.pendingReplies = 0
 	l.warmupSent = false
 	return nil
 }
@@ -152,7 +152,7 @@ func (l *execClient) sendWarmup(addr string) {
 		return
 	}
 	l.warmupSent = true
-	l.pending = 1
+	l.pendingReplies = 1
 	l.lastReply = time.Now()
 	// If the program has already exited, the attempt to read its reply reports the exit.
 	_ = l.send(request{
@@ -187,7 +187,7 @@ func (l *execClient) Start(ctx context.Context, addr string) error {
 		if !ok {
 			return fmt.Errorf("%w; its first request, in every workload, is a get of %s", l.exitError(), warmupKey)
 		}
-		l.pending--
+		l.pendingReplies--
 		l.lastReply = time.Now()
 		_, err := l.parseReply(line, history.Request{Kind: history.Get})
 		return err
@@ -222,8 +222,8 @@ func (l *execClient) Close() error {
 	return nil
 }
 
-// exitGrace is how long a program that has closed its output may take to print an error and exit.
-const exitGrace = time.Second
+// exitGracePeriod is how long a program that has closed its output may take to print an error and exit.
+const exitGracePeriod = time.Second
 
 // stop closes the program's input and kills the program if it does not exit within grace. It returns the exit status
 // and the end of the program's standard error.
@@ -251,7 +251,7 @@ func (l *execClient) stop(grace time.Duration) string {
 }
 
 func (l *execClient) exitError() error {
-	return fmt.Errorf("%s: %s", history.ClientExited, l.stop(exitGrace))
+	return fmt.Errorf("%s: %s", history.ClientExited, l.stop(exitGracePeriod))
 }
 
 // Supports implements [client.Extender]: the program receives every operation.
@@ -270,7 +270,7 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 		Addr:      addr,
 		TimeoutMS: max(1, time.Until(deadline).Milliseconds()),
 	}
-	if l.pending > 0 && time.Since(l.lastReply) > hangTimeout {
+	if l.pendingReplies > 0 && time.Since(l.lastReply) > hangTimeout {
 		l.stop(0)
 		return client.Attempt{
 			Result: client.Never,
@@ -278,7 +278,7 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 		}
 	}
 	// An unsolicited line would be taken for the next reply, and make the store look incorrect.
-	if l.pending == 0 && len(l.replies) > 0 {
+	if l.pendingReplies == 0 && len(l.replies) > 0 {
 		err := fmt.Errorf("%s %q without a request", history.ClientGarbled, secret.Cut(string(<-l.replies), 100))
 		l.stop(0)
 		return client.Attempt{Result: client.Refused, Err: err}
@@ -296,7 +296,7 @@ const hangTimeout = 15 * time.Second
 func (l *execClient) awaitReply(ctx context.Context, deadline time.Time, req history.Request) client.Attempt {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
-	l.pending++
+	l.pendingReplies++
 	for {
 		select {
 		case line, ok := <-l.replies:
@@ -306,14 +306,14 @@ func (l *execClient) awaitReply(ctx context.Context, deadline time.Time, req his
 					Err:    l.exitError(),
 				}
 			}
-			l.pending--
+			l.pendingReplies--
 			l.lastReply = time.Now()
 			a, err := l.parseReply(line, req)
 			if err != nil { // After a garbled line, replies can no longer be matched to requests.
 				l.stop(0)
 				return client.Attempt{Result: client.Maybe, Err: err}
 			}
-			if l.pending > 0 {
+			if l.pendingReplies > 0 {
 				continue
 			}
 			return a

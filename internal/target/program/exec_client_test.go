@@ -14,8 +14,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// dialShell returns a client whose program is a shell script.
-func dialShell(t *testing.T, script string) workload.Client {
+// newShellScriptClient returns a client whose program is a shell script.
+func newShellScriptClient(t *testing.T, script string) workload.Client {
 	t.Helper()
 	needs.Host(t, needs.Program("sh"))
 	argv, err := json.Marshal([]string{"sh", "-c", script})
@@ -63,7 +63,7 @@ func TestClientProgramOutputDeterminesOutcome(t *testing.T) {
 		{"silence", hello + `read x; read x`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "no answer from n1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := dialShell(t, tt.script)
+			c := newShellScriptClient(t, tt.script)
 			if err := c.(workload.Warmer).Warm(t.Context()); err != nil && tt.want.Outcome == history.OK {
 				t.Fatal(err)
 			}
@@ -82,7 +82,7 @@ func TestClientProgramOutputDeterminesOutcome(t *testing.T) {
 }
 
 func TestClientProgramReceivesAndReturnsData(t *testing.T) {
-	c := dialShell(t, `while read x; do echo '{"outcome":"ok","data": '"$x"'}'; done`)
+	c := newShellScriptClient(t, `while read x; do echo '{"outcome":"ok","data": '"$x"'}'; done`)
 	got := c.Do(t.Context(), history.Request{Kind: "add", Key: "k", Data: `{"element":7}`})
 	if want := `{"op":"add","key":"k","data":{"element":7},`; !strings.HasPrefix(string(got.Data), want) {
 		t.Errorf("%+v, want the request echoed as %s…", got, want)
@@ -92,7 +92,7 @@ func TestClientProgramReceivesAndReturnsData(t *testing.T) {
 // After a request times out, the client must discard its late reply and not return it for the next request.
 func TestLateReplyIsNotReturnedForNextRequest(t *testing.T) {
 	release := filepath.Join(t.TempDir(), "release")
-	c := dialShell(t, `n=0; while read x; do n=$((n+1))
+	c := newShellScriptClient(t, `n=0; while read x; do n=$((n+1))
 		while [ $n = 2 ] && [ ! -e `+release+` ]; do sleep 0.01; done
 		echo '{"outcome":"ok","result":"'$n'"}'; done`)
 	if err := c.(workload.Warmer).Warm(t.Context()); err != nil {
@@ -115,7 +115,7 @@ func TestLateReplyIsNotReturnedForNextRequest(t *testing.T) {
 }
 
 func TestWarmupFailsIfClientProgramExitsWithoutReply(t *testing.T) {
-	c := dialShell(t, `exec 1>&-; echo 'I need a terminal' >&2; exit 1`)
+	c := newShellScriptClient(t, `exec 1>&-; echo 'I need a terminal' >&2; exit 1`)
 	err := c.(workload.Warmer).Warm(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "I need a terminal; its first request") {
 		t.Errorf("%v", err)

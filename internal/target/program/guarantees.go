@@ -57,8 +57,8 @@ func workloadClaim(declared map[string]string, workload string) *run.Claim {
 // Guarantees returns the claims that a scenario declares.
 func Guarantees(declared map[string]string) run.Guarantees {
 	const (
-		says = "the scenario declares that the program "
-		add  = "to declare what the program guarantees, add target.guarantees: "
+		prefix = "the scenario declares that the program "
+		add    = "to declare what the program guarantees, add target.guarantees: "
 	)
 	g := run.Guarantees{
 		Consistency: kind.Undeclared(add + "{consistency: linearizable} or {consistency: stale_reads}"),
@@ -69,22 +69,22 @@ func Guarantees(declared map[string]string) run.Guarantees {
 	}
 	if level := declared["isolation"]; level != "" {
 		g.Isolation = strings.ReplaceAll(level, "_", " ")
-		g.Txn = new(kind.Promised(says + "provides the level " + g.Isolation))
+		g.Txn = new(kind.Promised(prefix + "provides the level " + g.Isolation))
 	}
 	switch declared["consistency"] {
 	case "linearizable":
-		g.Consistency = kind.Promised(says + "is linearizable")
-		g.Durability = kind.Promised(says + "is linearizable, which rules out lost writes")
+		g.Consistency = kind.Promised(prefix + "is linearizable")
+		g.Durability = kind.Promised(prefix + "is linearizable, which rules out lost writes")
 	case "stale_reads":
-		g.Consistency = kind.NotPromised(says + "may return stale reads")
+		g.Consistency = kind.NotPromised(prefix + "may return stale reads")
 	}
 	switch declared["durability"] {
 	case "always":
-		g.Durability = kind.Promised(says + "keeps every acknowledged write")
+		g.Durability = kind.Promised(prefix + "keeps every acknowledged write")
 	case "unless_power_loss":
-		g.Durability = kind.Promised(says+"keeps acknowledged writes unless a node loses power", kind.PowerCuts...)
+		g.Durability = kind.Promised(prefix+"keeps acknowledged writes unless a node loses power", kind.PowerCuts...)
 	case "none":
-		g.Durability = kind.NotPromised(says + "may lose acknowledged writes")
+		g.Durability = kind.NotPromised(prefix + "may lose acknowledged writes")
 	}
 	return g
 }

@@ -27,7 +27,7 @@ func (t *Target) checkInitialHealth(ctx context.Context, n *cluster.Node) error 
 	t.prober.mu.Lock()
 	// The time of the first probe approximates the node's start time, because the cluster polls such a node from its
 	// start.
-	started := t.prober.stateOf(n, readyProbe).created
+	started := t.prober.stateOf(n, readyProbe).firstProbedAt
 	t.prober.mu.Unlock()
 	if first := q.Health.Pause(0); time.Since(started) < first {
 		return fmt.Errorf("as in Docker, its first health check runs %v after its start", first)
@@ -35,7 +35,7 @@ func (t *Target) checkInitialHealth(ctx context.Context, n *cluster.Node) error 
 	failed := func(s probeResult) bool { return s.err != nil }
 	s := t.prober.run(ctx, n, readyProbe, q, func(s probeResult) time.Duration {
 		if failed(s) {
-			return q.Health.Pause(s.at.Sub(started))
+			return q.Health.Pause(s.finishedAt.Sub(started))
 		}
 		return math.MaxInt64
 	}, failed)
@@ -43,7 +43,7 @@ func (t *Target) checkInitialHealth(ctx context.Context, n *cluster.Node) error 
 		t.wasHealthy.Store(n.Name(), true)
 	} else if ctx.Err() == nil {
 		asked := strings.Join(ExpandAll(q.Command, n), " ")
-		t.prober.record(n, Answer{Probe: readyProbe, Asked: asked, Raw: string(s.out), Err: s.err})
+		t.prober.recordAnswer(n, Answer{Probe: readyProbe, Asked: asked, Raw: string(s.out), Err: s.err})
 	}
 	return s.err
 }

@@ -12,12 +12,14 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestAwaitedHealthCheckFollowsDockerScheduleUntilItPasses(t *testing.T) {
+func TestHealthCheckFollowsDockerScheduleUntilItFirstPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		health := &plan.HealthSchedule{Interval: 5 * time.Second, Awaited: true}
 		target := &Target{spec: plan.Program{Ready: plan.Question{Command: []string{}, Health: health}}}
 		n := new(cluster.Node) // This node cannot run a command, so the test supplies the results.
-		result := func(err error) { target.prober.stateOf(n, readyProbe).last = probeResult{at: time.Now(), err: err} }
+		result := func(err error) {
+			target.prober.stateOf(n, readyProbe).last = probeResult{finishedAt: time.Now(), err: err}
+		}
 
 		result(nil) // Simulate a check that passed against a temporary server.
 		if err := target.Ready(t.Context(), n); !strings.Contains(fmt.Sprint(err), "first health check runs 5s after") {

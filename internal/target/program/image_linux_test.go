@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestFindInImage(t *testing.T) {
+func TestProgramIsFoundInImageThroughPATHAndSymlinks(t *testing.T) {
 	image, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ var leaderWords = []string{"leader", "master", "primary", "leading", "active", "
 
 // parseRole interprets the response of nodes[self] to the leader probe. The response is a role, or the leader's name,
 // number or address.
-func parseRole(answer string, me int, nodes []Place) (role, leader string) {
+func parseRole(answer string, self int, nodes []Place) (role, leader string) {
 	text := strings.Trim(strings.ToLower(strings.TrimSpace(answer)), `"`)
 	named := func(name string) bool { return containsWord(text, strings.ToLower(name)) }
 	at := slices.IndexFunc(nodes, func(n Place) bool {
@@ -30,8 +30,8 @@ func parseRole(answer string, me int, nodes []Place) (role, leader string) {
 		})
 	}
 	switch {
-	case at == me || slices.Contains(leaderWords, text):
-		return cluster.RoleLeader, nodes[me].Name
+	case at == self || slices.Contains(leaderWords, text):
+		return cluster.RoleLeader, nodes[self].Name
 	case at >= 0:
 		return cluster.RoleFollower, nodes[at].Name
 	}
@@ -39,13 +39,13 @@ func parseRole(answer string, me int, nodes []Place) (role, leader string) {
 }
 
 // fixedRole returns the role of nodes[self] and the name of its leader, for a scenario that names the primaries itself.
-func fixedRole(primaries string, me int, nodes []Place) (role, leader string) {
+func fixedRole(primaries string, self int, nodes []Place) (role, leader string) {
 	for _, w := range selector.Parse(primaries).Words {
 		for _, n := range nodesInScope(w.Text, nodes) {
-			if n.Name == nodes[me].Name {
+			if n.Name == nodes[self].Name {
 				return cluster.RoleLeader, n.Name
 			}
-			if leader == "" && n.Set == nodes[me].Set {
+			if leader == "" && n.Set == nodes[self].Set {
 				role = cluster.RoleFollower
 				leader = n.Name
 			}

@@ -21,7 +21,7 @@ var nativeMachines = map[string][]elf.Machine{
 
 // sharedLibraries returns the loader and the shared libraries of an ELF program.
 func sharedLibraries(path string, f *os.File, libraryPath []string) ([]string, error) {
-	program, err := readObject(f)
+	program, err := readELFObject(f)
 	if err != nil {
 		return nil, formatError{fmt.Errorf("%s is a damaged ELF file (%w); download or build it again", path, err)}
 	}
@@ -43,11 +43,11 @@ func sharedLibraries(path string, f *os.File, libraryPath []string) ([]string, e
 	}
 	s := librarySearch{
 		libraryPath: libraryPath, systemDirs: systemDirs(program.loader), seen: map[string]bool{},
-		found: []string{program.loader}, inexact: len(libraryPath) > 0 || !isSystemLoader(program.loader),
+		found: []string{program.loader}, mayBeIncomplete: len(libraryPath) > 0 || !isSystemLoader(program.loader),
 	}
-	s.addNeeded(real, program, nil)
-	if s.missing != "" && !s.inexact {
-		err = fmt.Errorf("%s needs the library %s, which this host does not have; ldd %[1]s shows all", path, s.missing)
+	s.addNeededLibraries(real, program, nil)
+	if s.firstMissing != "" && !s.mayBeIncomplete {
+		err = fmt.Errorf("%s needs the library %s, which this host does not have; ldd %[1]s shows all", path, s.firstMissing)
 	}
 	return s.found, err
 }
@@ -56,15 +56,15 @@ func sharedLibraries(path string, f *os.File, libraryPath []string) ([]string, e
 type librarySearch struct {
 	libraryPath, systemDirs []string
 
-	seen    map[string]bool // the library names already searched for
-	found   []string
-	missing string // the first library that was not found
-	inexact bool   // the loader may search more directories, so a missing library is not an error
+	seen            map[string]bool // the library names already searched for
+	found           []string
+	firstMissing    string // the first library that was not found
+	mayBeIncomplete bool   // the loader may search more directories, so a missing library is not an error
 }
 
-// addNeeded finds the libraries that the file at path needs, recursively. rpath holds the DT_RPATH directories of the
+// addNeededLibraries finds the libraries that the file at path needs, recursively. rpath holds the DT_RPATH directories of the
 // files that load this file.
-func (s *librarySearch) addNeeded(path string, file *elfObject, rpath []string) {
+func (s *librarySearch) addNeededLibraries(path string, file *elfObject, rpath []string) {
 	rpath = append(s.expandDirs(path, file.dynamic[elf.DT_RPATH]), rpath...)
 	dirs := slices.Concat(s.expandDirs(path, file.dynamic[elf.DT_RUNPATH]), rpath, s.libraryPath, s.systemDirs)
 	for _, name := range file.dynamic[elf.DT_NEEDED] {
@@ -78,9 +78,9 @@ func (s *librarySearch) addNeeded(path string, file *elfObject, rpath []string) 
 		}
 		if found, library := openLibrary(filepath.Base(name), places, file); library != nil {
 			s.found = append(s.found, found)
-			s.addNeeded(found, library, rpath)
-		} else if !inLoaderCache(name) {
-			s.missing = cmp.Or(s.missing, name)
+			s.addNeededLibraries(found, library, rpath)
+		} else if !isInLoaderCache(name) {
+			s.firstMissing = cmp.Or(s.firstMissing, name)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (s *librarySearch) expandDirs(path string, lists []string) (dirs []string) 
 		for dir := range strings.SplitSeq(origin.Replace(list), ":") {
 			// Skip a directory that depends on $LIB, $PLATFORM or the working directory.
 			if !filepath.IsAbs(dir) || strings.Contains(dir, "$") {
-				s.inexact = true
+				s.mayBeIncomplete = true
 				continue
 			}
 			dirs = append(dirs, dir)
@@ -110,7 +110,7 @@ func openLibrary(name string, dirs []string, importer *elfObject) (path string, 
 		if err != nil {
 			continue
 		}
-		library, err := readObject(f)
+		library, err := readELFObject(f)
 		f.Close()
 		if err == nil && library.machine == importer.machine && library.class == importer.class {
 			return path, library
@@ -125,8 +125,8 @@ func isSystemLoader(loader string) bool {
 	return strings.HasPrefix(loader, "/lib") && strings.HasPrefix(filepath.Base(loader), "ld-linux")
 }
 
-// inLoaderCache reports whether ldconfig has registered a library, in whichever directory.
-func inLoaderCache(name string) bool {
+// isInLoaderCache reports whether ldconfig has registered a library, in whichever directory.
+func isInLoaderCache(name string) bool {
 	cache, _ := os.ReadFile("/etc/ld.so.cache") // A host need not have this file.
 	return bytes.Contains(cache, []byte("/"+name+"\x00"))
 }

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestDescribeUnrecognizedRole(t *testing.T) {
+func TestUnrecognizedLeaderProbeResponseIsExplained(t *testing.T) {
 	const info = "# Replication\r\nrole:master\r\nconnected_slaves:0\r\nmaster_failover_state:no-failover\r\n"
 	for _, tt := range []struct{ match, response, want string }{
 		{"role: master", info, "target.leader.match `role: master` does not match the answer, whose nearest line is \"role:master\""},

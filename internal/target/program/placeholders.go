@@ -60,7 +60,7 @@ var formatFieldPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.Mu
 //
 // {{name}} yields the literal text {name}. Anything that is not a placeholder is left unchanged, because files may hold
 // JSON or scripts.
-func Expand(text string, me int, nodes []Place) (string, error) {
+func Expand(text string, self int, nodes []Place) (string, error) {
 	var failed error
 	out := placeholderPattern().ReplaceAllStringFunc(text, func(m string) string {
 		if m[0] == '$' {
@@ -82,7 +82,7 @@ func Expand(text string, me int, nodes []Place) (string, error) {
 			m = m[:len(m)-1]
 		}
 		word, format, _ := strings.Cut(m[1:len(m)-1], " ")
-		v, err := placeholderValue(word, format, me, nodes)
+		v, err := placeholderValue(word, format, self, nodes)
 		if err != nil {
 			failed = err
 		}
@@ -121,19 +121,19 @@ func hasCustomGroups(nodes []Place) bool {
 }
 
 // placeholderValue returns the text that one placeholder expands to.
-func placeholderValue(whole, format string, me int, nodes []Place) (string, error) {
+func placeholderValue(whole, format string, self int, nodes []Place) (string, error) {
 	literal := "{" + strings.TrimSpace(whole+" "+format) + "}"
 	prefix, word, dotted := strings.Cut(whole, ".")
 	if !dotted {
 		prefix = selector.All
 		word = whole
-		if me >= 0 && nodes[me].Auxiliary {
-			prefix = nodes[me].Group
+		if self >= 0 && nodes[self].Auxiliary {
+			prefix = nodes[self].Group
 		}
 	}
 	candidates := nodesInScope(prefix, nodes)
-	if !dotted && me >= 0 {
-		candidates = slices.DeleteFunc(candidates, func(n Place) bool { return n.Set != nodes[me].Set })
+	if !dotted && self >= 0 {
+		candidates = slices.DeleteFunc(candidates, func(n Place) bool { return n.Set != nodes[self].Set })
 	}
 	isList := slices.Contains(listPlaceholders, word)
 	unknown := func(name string, known []string) error {
@@ -152,19 +152,19 @@ func placeholderValue(whole, format string, me int, nodes []Place) (string, erro
 	case isList && format == "":
 		return "", fmt.Errorf("{%s} needs a format for each node, as in {%[1]s <ip>:7000}", whole)
 	case isList:
-		if word == "others" && me >= 0 {
-			candidates = slices.DeleteFunc(candidates, func(n Place) bool { return n.Name == nodes[me].Name })
+		if word == "others" && self >= 0 {
+			candidates = slices.DeleteFunc(candidates, func(n Place) bool { return n.Name == nodes[self].Name })
 		}
 		return formatNodes(word, format, candidates)
 	case !slices.Contains(scalarPlaceholders, word):
 		return "", unknown(word, slices.Concat(scalarPlaceholders, listPlaceholders))
 	case dotted:
 		return scalarValue(word, candidates[0]), nil
-	case me < 0:
+	case self < 0:
 		return "", fmt.Errorf("%s has no value outside a node; name one, as in {%s.%s}", literal,
 			candidates[0].Name, word)
 	}
-	return scalarValue(word, nodes[me]), nil
+	return scalarValue(word, nodes[self]), nil
 }
 
 // formatNodes expands a list placeholder: it applies format to each node and joins the results.
@@ -308,10 +308,10 @@ func placeOf(n *cluster.Node) Place {
 }
 
 // ExpandFor replaces the placeholders in each argument. An argument with an invalid placeholder is left unchanged.
-func ExpandFor(argv []string, me int, nodes []Place) []string {
+func ExpandFor(argv []string, self int, nodes []Place) []string {
 	out := slices.Clone(argv)
 	for i, a := range argv {
-		if text, err := Expand(a, me, nodes); err == nil {
+		if text, err := Expand(a, self, nodes); err == nil {
 			out[i] = text
 		}
 	}
@@ -325,11 +325,11 @@ func ExpandAll(argv []string, n *cluster.Node) []string {
 
 // configuredIP returns the address of the node peer to use in n's configuration. If peer is another node, this is its
 // original address, because n's configuration is not updated when a peer's address changes.
-func configuredIP(o, n *cluster.Node) netip.Addr {
-	if o == n {
+func configuredIP(peer, n *cluster.Node) netip.Addr {
+	if peer == n {
 		return n.IP4()
 	}
-	return o.FirstIP4()
+	return peer.FirstIP4()
 }
 
 // expandConfig is like [ExpandAll], for the command, environment and files that n starts with. It uses the original

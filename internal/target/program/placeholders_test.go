@@ -14,7 +14,7 @@ var threeNodes = []Place{
 	{Name: "n3", Number: 3, IP: netip.MustParseAddr("10.77.0.3")},
 }
 
-func TestExpand(t *testing.T) {
+func TestExpandReplacesPlaceholdersAndRejectsUnknownOnes(t *testing.T) {
 	for _, tt := range []struct{ in, want, err string }{
 		{"--id={name} --number {number}", "--id=n2 --number 2", ""},
 		{"http://{ip}:2379 in {data}/x", "http://10.77.0.2:2379 in /data/x", ""},
@@ -40,7 +40,7 @@ func TestExpand(t *testing.T) {
 	}
 }
 
-func TestSplit(t *testing.T) {
+func TestSplitKeepsQuotedTextAndPlaceholdersInOneArgument(t *testing.T) {
 	for _, tt := range []struct {
 		in   string
 		want []string

@@ -53,21 +53,21 @@ func currentProcess(n *cluster.Node) processID {
 
 // A probeResult is the result of one run of a probe's command.
 type probeResult struct {
-	out      []byte
-	err      error
-	at       time.Time // when the run ended; zero if the command has not run yet
-	duration time.Duration
-	runs     int // how often this probe has run for the node's current process
+	out        []byte
+	err        error
+	finishedAt time.Time // when the run ended; zero if the command has not run yet
+	duration   time.Duration
+	runs       int // how often this probe has run for the node's current process
 }
 
 // A probeState is the state of one probe of one node.
 type probeState struct {
-	node    *cluster.Node
-	process processID
-	created time.Time // when the process was first probed
+	node          *cluster.Node
+	process       processID
+	firstProbedAt time.Time // when the process was first probed
 
 	last     probeResult
-	running  chan struct{} // closed when the current run ends; nil if no run is in progress
+	runDone  chan struct{} // closed when the current run ends; nil if no run is in progress
 	runStart time.Time     // when the current run started
 	isLeader bool          // whether the latest response reported this node as the leader
 	logScan  logScan
@@ -85,15 +85,15 @@ type prober struct {
 
 // stateOf returns the state of a probe for the node's current process. The caller must hold mu.
 func (ps *prober) stateOf(n *cluster.Node, probe string) *probeState {
-	key, now := probeKey{n.Name(), probe}, currentProcess(n)
-	if p := ps.states[key]; p != nil && p.process == now {
+	key, process := probeKey{n.Name(), probe}, currentProcess(n)
+	if p := ps.states[key]; p != nil && p.process == process {
 		return p
 	}
 	if ps.states == nil {
 		ps.states = map[probeKey]*probeState{}
 	}
 	ps.states[key] = &probeState{
-		node: n, process: now, created: time.Now(), logScan: logScan{offsets: [2]int64{now.stderr, now.stdout}},
+		node: n, process: process, firstProbedAt: time.Now(), logScan: logScan{offsets: [2]int64{process.stderr, process.stdout}},
 	}
 	return ps.states[key]
 }
@@ -111,21 +111,21 @@ func (ps *prober) run(ctx context.Context, n *cluster.Node, probe string, q plan
 	p := ps.stateOf(n, probe)
 	last := p.last
 	ps.mu.Unlock()
-	if !last.at.IsZero() && time.Since(last.at) < maxAge(last) {
+	if !last.finishedAt.IsZero() && time.Since(last.finishedAt) < maxAge(last) {
 		return last
 	}
 	ps.mu.Lock()
-	if p.last.at != last.at { // Another caller's run has just ended, so use its result.
+	if p.last.finishedAt != last.finishedAt { // Another caller's run has just ended, so use its result.
 		defer ps.mu.Unlock()
 		return p.last
 	}
-	if p.running == nil {
-		p.running = make(chan struct{})
+	if p.runDone == nil {
+		p.runDone = make(chan struct{})
 		p.runStart = time.Now()
 		// The goroutine ends at the command's timeout, or when the sandbox stops.
 		go ps.runOnce(context.WithoutCancel(ctx), p, probe, q)
 	}
-	done := p.running
+	done := p.runDone
 	began := p.runStart
 	ps.mu.Unlock()
 	for fallback := time.After(time.Until(began.Add(freshResultTimeout))); ; {
@@ -136,7 +136,7 @@ func (ps *prober) run(ctx context.Context, n *cluster.Node, probe string, q plan
 			return p.last
 		case <-fallback:
 			onTime := time.Since(began) < 3*last.duration+2*freshResultTimeout
-			if !last.at.IsZero() && (onTime || last.err != nil) && canReuse(last) {
+			if !last.finishedAt.IsZero() && (onTime || last.err != nil) && canReuse(last) {
 				return last
 			}
 		case <-ctx.Done():
@@ -154,7 +154,7 @@ func (ps *prober) runOnce(ctx context.Context, p *probeState, probe string, q pl
 	began := time.Now()
 	argv := ExpandAll(q.Command, p.node)
 	r, err := p.node.Poll(ctx, argv...)
-	s := probeResult{out: r.Stdout, at: time.Now(), duration: time.Since(began)}
+	s := probeResult{out: r.Stdout, finishedAt: time.Now(), duration: time.Since(began)}
 	switch {
 	case err != nil && ctx.Err() != nil:
 		err = context.Cause(ctx)
@@ -166,10 +166,10 @@ func (ps *prober) runOnce(ctx context.Context, p *probeState, probe string, q pl
 	}
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	close(p.running)
+	close(p.runDone)
 	s.runs = p.last.runs + 1
 	p.last = s
-	p.running = nil
+	p.runDone = nil
 }
 
 // setIsLeader records whether a node's latest response reported it as the leader.
@@ -187,7 +187,7 @@ func (t *Target) leads(n *cluster.Node) bool {
 }
 
 // recordAnswer stores a as the latest result of one of n's probes.
-func (ps *prober) record(n *cluster.Node, a Answer) {
+func (ps *prober) recordAnswer(n *cluster.Node, a Answer) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if ps.answers == nil {

@@ -15,9 +15,9 @@ import (
 // A portDiagnoser explains why a node refuses connections. Nodes are polled hundreds of times per second, so it caches
 // the kernel's list of listening sockets.
 type portDiagnoser struct {
-	mu        sync.Mutex
-	listeners map[string]listenerSnapshot // the cached listening sockets, keyed by node name
-	accepted  map[nodePort]bool           // ports that have accepted a connection, and so are configured correctly
+	mu            sync.Mutex
+	listeners     map[string]listenerSnapshot // the cached listening sockets, keyed by node name
+	acceptedPorts map[nodePort]bool           // ports that have accepted a connection, and so are configured correctly
 }
 
 const listenersMaxAge = 500 * time.Millisecond
@@ -36,18 +36,18 @@ type nodePort struct {
 func (p *portDiagnoser) recordAccepted(node string, port int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.accepted == nil {
-		p.accepted = map[nodePort]bool{}
+	if p.acceptedPorts == nil {
+		p.acceptedPorts = map[nodePort]bool{}
 	}
-	p.accepted[nodePort{node, port}] = true
+	p.acceptedPorts[nodePort{node, port}] = true
 }
 
-// explain adds the addresses on which the node listens to the error of a failed connection. It returns err unchanged if
+// explainConnectError adds the addresses on which the node listens to the error of a failed connection. It returns err unchanged if
 // the port has ever accepted a connection.
-func (p *portDiagnoser) explain(err error, n *cluster.Node, port int) error {
+func (p *portDiagnoser) explainConnectError(err error, n *cluster.Node, port int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.accepted[nodePort{n.Name(), port}] {
+	if p.acceptedPorts[nodePort{n.Name(), port}] {
 		return err
 	}
 	l := p.listeners[n.Name()]

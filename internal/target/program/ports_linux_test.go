@@ -9,7 +9,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestWithListenHint(t *testing.T) {
+func TestConnectionErrorListsTheAddressesThatTheProgramListensOn(t *testing.T) {
 	refused := errors.New("refused")
 	for listens, want := range map[string]string{
 		"": "refused",
@@ -27,12 +27,12 @@ func TestWithListenHint(t *testing.T) {
 	}
 }
 
-func TestNoHintForPortThatHasAcceptedAConnection(t *testing.T) {
+func TestConnectionErrorHasNoHintIfThePortOnceAcceptedConnections(t *testing.T) {
 	var p portDiagnoser
 	n := new(cluster.Node)
 	p.recordAccepted(n.Name(), 7000)
 	refused := errors.New("refused")
-	if got := p.explain(refused, n, 7000); got != refused {
+	if got := p.explainConnectError(refused, n, 7000); got != refused {
 		t.Errorf("after a restart: %v", got)
 	}
 }

@@ -10,14 +10,14 @@ import (
 	"brownout/internal/plan"
 )
 
-// pooledCluster has a primary, two standbys and a connection pool.
-var pooledCluster = Planned(plan.Target{Kind: "exec", Program: &plan.Program{Port: 5432}, Groups: []plan.Group{
+// clusterWithConnectionPool has a primary, two standbys and a connection pool.
+var clusterWithConnectionPool = Planned(plan.Target{Kind: "exec", Program: &plan.Program{Port: 5432}, Groups: []plan.Group{
 	{Name: "primary", Count: 1, Serves: true},
 	{Name: "standby", Count: 2, Serves: true},
 	{Name: "pool", Count: 1, Program: &plan.Program{Port: 6432}},
 }})
 
-func TestExpandWithNodeGroups(t *testing.T) {
+func TestPlaceholdersCanReferToNodeGroups(t *testing.T) {
 	for _, tt := range []struct {
 		me       int
 		in, want string
@@ -31,7 +31,7 @@ func TestExpandWithNodeGroups(t *testing.T) {
 		{0, "{primray.ip}", `"primary"`},
 		{0, "{primary.host}", "unknown placeholder {primary.host}"},
 	} {
-		got, err := Expand(tt.in, tt.me, pooledCluster)
+		got, err := Expand(tt.in, tt.me, clusterWithConnectionPool)
 		if (err == nil && got != tt.want) || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("Expand(%q, %d) = %q, %v; want %q", tt.in, tt.me, got, err, tt.want)
 		}
@@ -55,7 +55,7 @@ func TestScriptUsesAShellOnlyForShellSyntax(t *testing.T) {
 	}
 }
 
-func TestReplacePaths(t *testing.T) {
+func TestOnlyExistingRelativePathsInAScriptAreReplaced(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "a.sql"), nil, 0o644); err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func FuzzScript(f *testing.F) {
 }
 
 func TestParseRoleFromProbeResponse(t *testing.T) {
-	nodes := append([]Place(nil), pooledCluster...)
+	nodes := append([]Place(nil), clusterWithConnectionPool...)
 	nodes[2].Aliases = []string{"db3"}
 	for _, tt := range []struct {
 		q              plan.Question

@@ -26,20 +26,20 @@ import (
 
 // A Target runs the program that a scenario describes.
 type Target struct {
-	spec        plan.Program // the scenario's program, with paths resolved on the host
-	programPath string       // the program's path on this host
-	mounts      []string
-	client      string       // the name of the client protocol
-	etcd        *etcd.Server // queries the nodes' status; nil unless the client protocol is etcd
-	redis       redis.Probe
-	sql         *sqlProbe // nil unless the client protocol is an SQL protocol
-	http        inside.HTTP
-	ports       portDiagnoser
+	spec           plan.Program // the scenario's program, with paths resolved on the host
+	programPath    string       // the program's path on this host
+	mounts         []string
+	clientProtocol string       // the name of the client protocol
+	etcd           *etcd.Server // queries the nodes' status; nil unless the client protocol is etcd
+	redis          redis.Probe
+	sql            *sqlProbe // nil unless the client protocol is an SQL protocol
+	http           inside.HTTP
+	ports          portDiagnoser
 
 	resolvedCommands map[string][]string // setup and action commands with host paths, keyed by their text in the plan
 	path             string              // the nodes' PATH, or "" for the default
 	dir              string              // the scenario's directory
-	overrides        overrides
+	overrides        nodeOverrides
 	hasRoles         atomic.Bool
 	prober           prober
 
@@ -108,14 +108,14 @@ func (t *Target) resolveClient(dir string) error {
 		return nil
 	}
 	if len(t.spec.Client) == 1 && slices.Contains(Protocols, t.spec.Client[0]) {
-		t.client = t.spec.Client[0]
+		t.clientProtocol = t.spec.Client[0]
 		t.sql = newSQLProbe(t.spec)
-		if t.client == "etcd" {
+		if t.clientProtocol == "etcd" {
 			t.etcd = etcd.Speaking(t.spec.Port)
 		}
 		return nil
 	}
-	t.client = Lines
+	t.clientProtocol = Lines
 	argv := slices.Clone(t.spec.Client)
 	for i, a := range argv {
 		if p := resolvePath(dir, a); (i == 0 && strings.Contains(a, "/")) || strings.HasPrefix(a, "./") ||
@@ -139,20 +139,20 @@ func (t *Target) resolveClient(dir string) error {
 
 // Protocol implements [cluster.Speaker].
 func (t *Target) Protocol() (string, map[string]string) {
-	if t.client == "" {
+	if t.clientProtocol == "" {
 		return "", nil
 	}
 	if s := t.Slots(); s != nil {
-		return t.client, map[string]string{redis.OptionSlots: s.String()}
+		return t.clientProtocol, map[string]string{redis.OptionSlots: s.String()}
 	}
 	if t.sql != nil {
-		return t.client, t.sql.Options()
+		return t.clientProtocol, t.sql.Options()
 	}
-	if t.client == amqp.Protocol {
-		return t.client, map[string]string{client.OptionForeign: "true", amqp.OptionVirtualHost: t.spec.Database}
+	if t.clientProtocol == amqp.Protocol {
+		return t.clientProtocol, map[string]string{client.OptionForeign: "true", amqp.OptionVirtualHost: t.spec.Database}
 	}
-	if t.client != Lines {
-		return t.client, map[string]string{client.OptionForeign: "true"}
+	if t.clientProtocol != Lines {
+		return t.clientProtocol, map[string]string{client.OptionForeign: "true"}
 	}
 	argv, _ := json.Marshal(t.spec.Client) // Strings cannot fail to encode.
 	return Lines, map[string]string{argvOption: string(argv)}

@@ -21,11 +21,11 @@ import (
 )
 
 // Ready implements [cluster.Prober].
-func (t *Target) Ready(ctx context.Context, n *cluster.Node) error { return t.ready(ctx, n, true) }
+func (t *Target) Ready(ctx context.Context, n *cluster.Node) error { return t.checkReady(ctx, n, true) }
 
 // checkReady returns an error if a node is not ready. Unless fresh is set, a readiness command that has passed does not
 // run again for the same process, so that it adds no load during the experiment.
-func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
+func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) error {
 	if err := t.checkInitialHealth(ctx, n); err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 	connect := func(what string, port int) {
 		a.Asked = "connect to " + n.Addr(port)
 		if conn, err := inside.Dial(ctx, n, n.Addr(port)); err != nil {
-			a.Err = t.ports.explain(fmt.Errorf("%s %d: %w", what, port, err), n, port)
+			a.Err = t.ports.explainConnectError(fmt.Errorf("%s %d: %w", what, port, err), n, port)
 		} else {
 			t.ports.recordAccepted(n.Name(), port)
 			conn.Close()
@@ -43,7 +43,7 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 	if t.sql != nil && n.Serves() && q.TCP == 0 {
 		a.Asked = "log in at " + n.Addr(t.spec.Port)
 		a.Err = t.sqlReady(ctx, n, fresh)
-	} else if t.spec.Port != 0 && q.TCP == 0 && (n.Serves() || !q.Asked()) && (fresh || !t.probedOverTLS(n)) {
+	} else if t.spec.Port != 0 && q.TCP == 0 && (n.Serves() || !q.Asked()) && (fresh || !t.isProbedOverTLS(n)) {
 		connect("client port", t.spec.Port)
 	}
 	var response []byte
@@ -86,7 +86,7 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 	}
 	a.Raw = string(response)
 	if a.Err == nil || ctx.Err() == nil {
-		t.prober.record(n, a)
+		t.prober.recordAnswer(n, a)
 	}
 	return a.Err
 }
@@ -117,7 +117,7 @@ func (t *Target) httpProbe(
 	if e, ok := errors.AsType[*inside.StatusError](err); ok {
 		body = []byte(e.Text)
 	}
-	return "GET " + url, body, cmp.Or(httpRefusal(ctx, n, n.Addr(port), lenient, err), err)
+	return "GET " + url, body, cmp.Or(httpAccessRefusal(ctx, n, n.Addr(port), lenient, err), err)
 }
 
 // searchLog returns the first line of the running process's output that matches expr.
@@ -129,17 +129,17 @@ func (t *Target) searchLog(n *cluster.Node, expr string) ([]byte, error) {
 
 // A logScan searches stderr.log and stdout.log, and reads each line once.
 type logScan struct {
-	offsets [2]int64
-	found   []byte
-	nearest string // the line most similar to the expression, for the error message
+	offsets     [2]int64
+	matchedLine []byte
+	nearestLine string // the line most similar to the expression, for the error message
 }
 
 // maxScanBytes limits one read of a log, and therefore also the length of a line.
 const maxScanBytes = 1 << 20
 
 func (s *logScan) search(dir, expr string) ([]byte, error) {
-	if s.found != nil {
-		return s.found, nil
+	if s.matchedLine != nil {
+		return s.matchedLine, nil
 	}
 	re, err := regexp.Compile(secret.Pattern(expr))
 	if err != nil {
@@ -156,17 +156,17 @@ func (s *logScan) search(dir, expr string) ([]byte, error) {
 		}
 		for line := range bytes.Lines(text) {
 			if re.Match(bytes.TrimRight(line, "\r\n")) {
-				s.found = bytes.Clone(line)
-				return s.found, nil
+				s.matchedLine = bytes.Clone(line)
+				return s.matchedLine, nil
 			}
 			if line[len(line)-1] == '\n' || len(line) == maxScanBytes {
 				s.offsets[i] += int64(len(line))
 			}
 		}
-		s.nearest = nearestLine(s.nearest+"\n"+string(text), expr)
+		s.nearestLine = nearestLine(s.nearestLine+"\n"+string(text), expr)
 	}
-	if s.nearest != "" {
-		return nil, fmt.Errorf("no line of its output matches ready.log %s (the nearest is %.200q)", expr, s.nearest)
+	if s.nearestLine != "" {
+		return nil, fmt.Errorf("no line of its output matches ready.log %s (the nearest is %.200q)", expr, s.nearestLine)
 	}
 	return nil, fmt.Errorf("no line of its output matches ready.log %s", expr)
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestLogScanIgnoresEarlierProcesses(t *testing.T) {
+func TestReadinessLogSearchIgnoresOutputOfEarlierProcesses(t *testing.T) {
 	const earlier = "listening on 7000\n"
 	dir, scan := t.TempDir(), logScan{offsets: [2]int64{0, int64(len(earlier))}}
 	for _, tt := range []struct{ stdout, want string }{

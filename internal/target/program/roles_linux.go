@@ -13,20 +13,20 @@ import (
 	"brownout/internal/target/inside"
 )
 
-// standbyCodes are the HTTP statuses that a load-balancer health endpoint returns on a follower.
-var standbyCodes = []int{http.StatusTooManyRequests, http.StatusServiceUnavailable}
+// standbyStatusCodes are the HTTP statuses that a load-balancer health endpoint returns on a follower.
+var standbyStatusCodes = []int{http.StatusTooManyRequests, http.StatusServiceUnavailable}
 
 // Status implements [cluster.Target].
 func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status, err error) {
 	defer func() { t.prober.setIsLeader(n, st.Role == cluster.RoleLeader) }()
-	if err := t.ready(ctx, n, false); err != nil {
+	if err := t.checkReady(ctx, n, false); err != nil {
 		return cluster.Status{Node: n.Name()}, err
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true}
 	q := t.spec.Leader
 	a := Answer{Probe: leaderProbe}
 	places := Places(n)
-	me := slices.Index(n.All(), n)
+	self := slices.Index(n.All(), n)
 	var response []byte
 	switch {
 	case !n.Serves() || t.spec.Leaders == cluster.NoLeader:
@@ -34,11 +34,11 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 	case q.Node != "":
 		a.Asked = "fixed by the scenario"
 		response = []byte(q.Node)
-		st.Role, st.Leader = fixedRole(q.Node, me, places)
+		st.Role, st.Leader = fixedRole(q.Node, self, places)
 	case q.HTTP != "":
 		a.Asked, response, a.Err = t.httpProbe(ctx, n, q, false)
 	case q.Command != nil:
-		s := t.prober.run(ctx, n, leaderProbe, q, func(s probeResult) time.Duration { return t.leaderInterval(n, s) },
+		s := t.prober.run(ctx, n, leaderProbe, q, func(s probeResult) time.Duration { return t.leaderPollInterval(n, s) },
 			func(probeResult) bool { return true })
 		a.Asked = strings.Join(ExpandAll(q.Command, n), " ")
 		response = s.out
@@ -49,20 +49,20 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		response = []byte(st.Leader)
 	case t.sql != nil:
 		st, response = t.sqlStatus(ctx, n, &a)
-	case t.client == "redis":
+	case t.clientProtocol == "redis":
 		st, response = t.redisStatus(ctx, n, &a)
 	default:
 		st.RoleOnly = true
 		return st, nil
 	}
-	if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && slices.Contains(standbyCodes, e.Code) {
+	if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && slices.Contains(standbyStatusCodes, e.Code) {
 		st.Role = cluster.RoleFollower
 		st.RoleOnly = true
 		a.Err = nil
 	} else if a.Err == nil && (q.HTTP != "" || q.Command != nil) {
 		var text string
 		text, _, a.Err = extractAnswer(response, q)
-		st.Role, st.Leader = parseRole(text, me, places)
+		st.Role, st.Leader = parseRole(text, self, places)
 		st.RoleOnly = st.Leader == ""
 		if a.Err != nil {
 			a.Err = &cluster.MismatchError{Text: "target.leader.field: " + a.Err.Error()}
@@ -73,7 +73,7 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 	a.Raw = string(response)
 	a.Reading = describeStatus(st)
 	if a.Err == nil || ctx.Err() == nil {
-		t.prober.record(n, a)
+		t.prober.recordAnswer(n, a)
 	}
 	if a.Err != nil {
 		return cluster.Status{}, a.Err
@@ -101,7 +101,7 @@ func describeStatus(st cluster.Status) string {
 
 // leaderPollInterval returns the pause after a run of the leader probe's command. The pause is short only while there
 // is no leader.
-func (t *Target) leaderInterval(n *cluster.Node, s probeResult) time.Duration {
+func (t *Target) leaderPollInterval(n *cluster.Node, s probeResult) time.Duration {
 	if t.spec.Leader.Interval > 0 {
 		return t.spec.Leader.Interval
 	}

@@ -58,13 +58,13 @@ func needsShell(text string) bool {
 func isScript(argv []string) bool { return len(argv) == 3 && slices.Equal(argv[:2], shellArgv) }
 
 // scriptPathPattern matches a relative path in a script, with the character before it.
-var scriptPath = regexp.MustCompile(`(^|[\s<=(;&|@"'])\.\.?/[^\s;&|<>()'"]+`)
+var scriptPathPattern = regexp.MustCompile(`(^|[\s<=(;&|@"'])\.\.?/[^\s;&|<>()'"]+`)
 
 // ReplacePaths applies replace to each path in a script that begins with ./ or ../ and exists in dir.
 func ReplacePaths(script, dir string, replace func(path string) string) string {
 	var out strings.Builder
 	done := 0
-	for _, m := range scriptPath.FindAllStringSubmatchIndex(script, -1) {
+	for _, m := range scriptPathPattern.FindAllStringSubmatchIndex(script, -1) {
 		path := script[m[3]:m[1]]
 		if _, err := os.Stat(filepath.Join(dir, path)); err != nil {
 			continue

@@ -16,9 +16,9 @@ import (
 	"brownout/internal/target/sqldb"
 )
 
-// loginGrace is how long a node may refuse the login before that counts as an error. The user or the database may not
+// loginGracePeriod is how long a node may refuse the login before that counts as an error. The user or the database may not
 // have been replicated to the node yet.
-const loginGrace = 2 * time.Second
+const loginGracePeriod = 2 * time.Second
 
 // An sqlProbe asks the nodes of an SQL database for their readiness and roles.
 type sqlProbe struct {
@@ -44,7 +44,7 @@ func newSQLProbe(p plan.Program) *sqlProbe {
 func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, error) {
 	role, err := t.sql.Role(ctx, inside.Dialer(n), n.Access(), n.Addr(t.spec.Port))
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		err = t.ports.explain(fmt.Errorf("client port %d: %w", t.spec.Port, err), n, t.spec.Port)
+		err = t.ports.explainConnectError(fmt.Errorf("client port %d: %w", t.spec.Port, err), n, t.spec.Port)
 	} else if err == nil {
 		t.ports.recordAccepted(n.Name(), t.spec.Port)
 	}
@@ -73,7 +73,7 @@ func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *Answer) (st 
 	if !access.Refused(err) {
 		t.sql.refusedSince.Delete(n.Name())
 	} else if first, _ := t.sql.refusedSince.LoadOrStore(n.Name(),
-		time.Now()); time.Since(first.(time.Time)) < loginGrace {
+		time.Now()); time.Since(first.(time.Time)) < loginGracePeriod {
 		a.Err = errors.New(err.Error()) // During the grace period, hide the refusal, which would end the run.
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleFollower, RoleOnly: true}

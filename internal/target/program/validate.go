@@ -28,22 +28,22 @@ var clientHints = map[string]string{
 
 // Check validates the program of nodes[self]. In each returned [kind.Mistake], Setting names a field of the scenario's
 // target section.
-func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
-	bad := func(field, hint, format string, a ...any) {
+func Check(p *plan.Program, self int, nodes []Place) (out []kind.Mistake) {
+	addError := func(field, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
 	}
 	checkPlaceholders := func(field string, texts ...string) {
 		for _, text := range texts {
-			if _, err := Expand(text, me, nodes); err != nil {
-				bad(field, "", "%v", err)
+			if _, err := Expand(text, self, nodes); err != nil {
+				addError(field, "", "%v", err)
 			}
 		}
 	}
 	if len(p.Command) == 0 {
-		bad("command", "write command: ./mystore --listen {ip}:7000 --data {data}", "target exec has no command")
+		addError("command", "write command: ./mystore --listen {ip}:7000 --data {data}", "target exec has no command")
 	}
 	if hint := clientHints[strings.Join(p.Client, " ")]; hint != "" {
-		bad("client", hint, "%s is not a built-in client (%s)", p.Client[0], strings.Join(Protocols, ", "))
+		addError("client", hint, "%s is not a built-in client (%s)", p.Client[0], strings.Join(Protocols, ", "))
 	}
 	checkPlaceholders("command", p.Command...)
 	checkPlaceholders("init", p.Init...)
@@ -52,18 +52,18 @@ func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Files)) {
 		if strings.HasPrefix(strings.TrimPrefix(name, "/"), "data/") {
-			bad("files."+name, "put it under run/, as in run/store.conf",
+			addError("files."+name, "put it under run/, as in run/store.conf",
 				"/data is reserved for the program's own data, where disk faults apply")
 		}
 		checkPlaceholders("files."+name, p.Files[name])
 	}
-	if p.Port == 0 && !nodes[me].Auxiliary {
-		bad("port", "write port: 7000", "target exec has no client port")
+	if p.Port == 0 && !nodes[self].Auxiliary {
+		addError("port", "write port: 7000", "target exec has no client port")
 	}
 	for field, q := range map[string]plan.Question{"ready": p.Ready, "leader": p.Leader} {
 		if q.HTTP != "" {
 			if _, _, err := parsePortPath(q.HTTP); err != nil {
-				bad(field+".http", "write http: :8080/status", "%v", err)
+				addError(field+".http", "write http: :8080/status", "%v", err)
 			}
 		}
 		var forms []string
@@ -76,17 +76,17 @@ func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 		}
 		slices.SortFunc(forms, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
 		if len(forms) > 1 {
-			bad(field, "remove one of them", "%s has both %s and %s", field, forms[0], forms[1])
+			addError(field, "remove one of them", "%s has both %s and %s", field, forms[0], forms[1])
 		}
 		if q.Match != "" && q.HTTP == "" && q.Command == nil {
-			bad(field+".match", "add http or command", "%s has no response to match", field)
+			addError(field+".match", "add http or command", "%s has no response to match", field)
 		}
 		if q.Timeout+q.Interval != 0 && q.Command == nil {
-			bad(field, "remove them", "timeout and interval apply only to a command")
+			addError(field, "remove them", "timeout and interval apply only to a command")
 		}
 		for name, expr := range map[string]string{"log": q.Log, "match": q.Match} {
 			if _, err := regexp.Compile(expr); err != nil {
-				bad(field+"."+name, "", "%v", err)
+				addError(field+"."+name, "", "%v", err)
 			}
 		}
 		checkPlaceholders(field+".command", q.Command...)
@@ -98,9 +98,9 @@ func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 		case len(named) == 0:
 			first := append(nodesInScope(selector.All, nodes), nodes[0])[0]
 			hint := "name a node, as in leader: " + first.Name + ", or query the nodes: leader: {command: ...}"
-			bad("leader", hint, "%q is neither a node nor a group", name)
+			addError("leader", hint, "%q is neither a node nor a group", name)
 		case named[0].Auxiliary:
-			bad("leader", "to send clients there, write workload.endpoints: "+name, "%s is not a replica", name)
+			addError("leader", "to send clients there, write workload.endpoints: "+name, "%s is not a replica", name)
 		}
 	}
 	slices.SortStableFunc(out, func(a, b kind.Mistake) int { return strings.Compare(a.Setting, b.Setting) })
