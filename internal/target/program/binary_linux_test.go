@@ -62,11 +62,11 @@ func TestLibrariesAreFoundDespiteDamagedELFSectionHeaders(t *testing.T) {
 	order := binary.NativeEndian
 	table := order.Uint64(sh[40:])
 	for name, damage := range map[string]func(b []byte){
-		"none":                 func(b []byte) { clear(b[40:48]); clear(b[58:64]) },
-		"beyond the end":       func(b []byte) { order.PutUint64(b[40:], 1<<40) },
-		"no table of names":    func(b []byte) { order.PutUint16(b[62:], 0xfeed) },
-		"overwritten":          func(b []byte) { copy(b[table:], bytes.Repeat([]byte{0xff}, len(b))) },
-		"the first is dynamic": func(b []byte) { order.PutUint32(b[table+4:], uint32(elf.SHT_DYNAMIC)) },
+		"none": func(b []byte) { clear(b[40:48]); clear(b[58:64]) },
+		"section table beyond the end of the file": func(b []byte) { order.PutUint64(b[40:], 1<<40) },
+		"invalid index of the section name table":  func(b []byte) { order.PutUint16(b[62:], 0xfeed) },
+		"section table overwritten":                func(b []byte) { copy(b[table:], bytes.Repeat([]byte{0xff}, len(b))) },
+		"first section marked as dynamic":          func(b []byte) { order.PutUint32(b[table+4:], uint32(elf.SHT_DYNAMIC)) },
 	} {
 		image := slices.Clone(sh)
 		damage(image)

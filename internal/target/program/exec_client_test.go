@@ -41,17 +41,17 @@ func TestClientProgramOutputDeterminesOutcome(t *testing.T) {
 		want         history.Reply
 		why          string // a part of the expected error message
 	}{
-		{"an answer", `while read x; do echo '{"outcome":"ok","result":"v7"}'; done`, history.Reply{Outcome: history.OK, Found: &v7, Node: "n1"}, ""},
+		{"successful reply", `while read x; do echo '{"outcome":"ok","result":"v7"}'; done`, history.Reply{Outcome: history.OK, Found: &v7, Node: "n1"}, ""},
 		{"unknown", `while read x; do echo '{"outcome":"unknown","error":"lost it"}'; done`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "lost it"},
-		{"another node leads", hello + `while read x; do case $x in *n2*) echo '{"outcome":"ok"}';; *) echo '{"outcome":"fail","leader":"n2"}';; esac; done`, history.Reply{Outcome: history.OK, Node: "n2"}, ""},
-		{"it ends", hello + `read x; echo 'no such table' >&2; exit 3`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "exit status 3: no such table"},
+		{"redirect to the leader", hello + `while read x; do case $x in *n2*) echo '{"outcome":"ok"}';; *) echo '{"outcome":"fail","leader":"n2"}';; esac; done`, history.Reply{Outcome: history.OK, Node: "n2"}, ""},
+		{"program exits", hello + `read x; echo 'no such table' >&2; exit 3`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "exit status 3: no such table"},
 		{
-			"garbage", hello + `read x; echo hello; read x`,
+			"output that is not JSON", hello + `read x; echo hello; read x`,
 			history.Reply{Outcome: history.Unknown, Node: "n1"},
 			`"hello", which is not a JSON object`,
 		},
 		{
-			"an outcome that is none", hello + `read x; echo '{"outcome":"done"}'; read x`,
+			"invalid outcome", hello + `read x; echo '{"outcome":"done"}'; read x`,
 			history.Reply{Outcome: history.Unknown, Node: "n1"},
 			`outcome "done"; want ok, fail or unknown`,
 		},
@@ -60,7 +60,7 @@ func TestClientProgramOutputDeterminesOutcome(t *testing.T) {
 			history.Reply{Outcome: history.Unknown, Node: "n1"},
 			"TypeError: x Node.js v20",
 		},
-		{"silence", hello + `read x; read x`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "no answer from n1"},
+		{"no reply", hello + `read x; read x`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "no answer from n1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newShellScriptClient(t, tt.script)
