@@ -10,9 +10,9 @@
 //   - A clean case is a 4 s interval that ends before the next fault or the next such interval, and starts at least 2 s
 //     after the last heal.
 //   - Client impact is measured on the operations due in the interval: p50 and p99 of reads and of writes, and the
-//     share answered in time. Each is compared with its median over the three preceding clean intervals. A fault has
-//     impact if one metric is worse by at least 30 %, and by more than three standard deviations of the same comparison
-//     among the run's clean intervals.
+//     share answered in time. Each is compared with its median over the three clean intervals before and the three
+//     after, and the smaller degradation counts. A fault has impact if one metric is worse by at least 30 %, and by
+//     more than three standard deviations of the same comparison among the run's clean intervals.
 //   - Each fault of a pair is active alone for a while, which shows whether it has impact. A pair counts if both faults
 //     have impact. It is found if both are among the suspects, with their nodes.
 //   - For a fault with impact, the first suspect must be the culprit on the affected node. For several links that is
