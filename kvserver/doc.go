@@ -17,8 +17,8 @@
 //	-UNKNOWN why           may have been executed, or may still be
 //	-ERR, -NOSESSION ...   rejected, not executed
 //
-// A write whose connection breaks before the reply is UNKNOWN too. proposer.go proves the classification of each
-// error of the Raft library.
+// A write whose connection breaks before the reply is UNKNOWN too. proposer.go proves the classification of each error
+// of the Raft library.
 //
 // # Shards
 //
@@ -43,6 +43,6 @@
 //
 // # Limits
 //
-// There is no expiry, no type but strings, no TLS and no authentication. The nodes and the number of shards are fixed
-// at the first start.
+// There is no expiry, no type but strings, no TLS and no authentication. The number of shards is fixed at the first
+// start. Nodes can be added and removed, one at a time (members.go).
 package kvserver
