@@ -81,6 +81,7 @@ func (p *project) assignStatic(s *service, network, key, text string, taken map[
 	first.Addresses = append(first.Addresses, netip.PrefixFrom(ip, bits))
 }
 
+// ipamPools returns the address pools that the compose file declares for a network.
 func (p *project) pools(network string) []*types.IPAMPool {
 	return slices.DeleteFunc(slices.Clone(p.Networks[network].Ipam.Config), func(pool *types.IPAMPool) bool {
 		return pool == nil
@@ -107,6 +108,8 @@ func (p *project) assignDynamic(s *service, node *plan.Instance, taken map[netip
 	}
 }
 
+// lowestFreeAddress returns the lowest address of a pool that is not taken and is not the network, gateway or broadcast
+// address. It reports whether a usable address was found.
 func freeAddress(subnet netip.Prefix, pool *types.IPAMPool, taken map[netip.Addr]string) (netip.Addr, bool) {
 	from, err := netip.ParsePrefix(pool.IPRange)
 	if err != nil {

@@ -32,7 +32,7 @@ type limitChecker struct {
 	problem  *Problem // the first problem found, or nil
 }
 
-// checkBounds returns the first place where the project exceeds a size limit, or nil. env holds the variables to
+// checkSizeLimits returns the first place where the project exceeds a size limit, or nil. env holds the variables to
 // substitute in paths.
 func (p *project) checkBounds(env map[string]string) *Problem {
 	s := limitChecker{env: env, extended: map[string]bool{}}

@@ -54,8 +54,8 @@ type Resolved struct {
 }
 
 // Resolve converts a compose project to node groups. It reads the compose files and the images' configurations, but
-// unpacks nothing. Replicas take their port, client and probes from shared, whose Env holds the variables for
-// interpolation. dir is the scenario's directory.
+// unpacks nothing. shared holds the settings of the target as a whole: replicas take their port, client and probes from
+// it, and its Env holds the variables for interpolation. dir is the scenario's directory.
 func Resolve(spec Spec, shared plan.Program, dir string) Resolved {
 	p := &project{spec: spec, shared: shared}
 	if !p.resolve(dir) {
@@ -64,7 +64,7 @@ func Resolve(spec Spec, shared plan.Program, dir string) Resolved {
 	return Resolved{Groups: p.groups(), Warnings: p.warnings, Auth: p.login()}
 }
 
-// login returns the login that the replicas are configured with, or nil if none is known.
+// replicaLogin returns the credentials that the replicas are configured with, or nil if none are known.
 func (p *project) login() *plan.Auth {
 	if p.speaksAMQP() {
 		return p.amqpLogin()
@@ -132,7 +132,7 @@ func (p *project) selectServices() bool {
 	return p.errors == nil
 }
 
-// assignRoles decides which services are jobs and replicas, and the replicas' ports.
+// assignRoles decides which services are jobs and which are replicas, and chooses the replicas' ports.
 func (p *project) assignRoles() {
 	findJobs(p.services)
 	var undecided, explicitReplicas []*service

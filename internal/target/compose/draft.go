@@ -16,15 +16,15 @@ import (
 type Draft struct {
 	Spec    Spec
 	Roles   []Role   // the services that need an entry in target.services
-	Victims []Victim // the services to inject faults into; the first is a replica
+	Victims []Victim // Victims lists the services to inject faults into. The first is a replica.
 	Client  string   // the built-in client protocol for the replicas, or "" if there is none
-	Front   *Front   // the HTTP entry point; nil if no service is known to serve HTTP
+	Front   *Front   // Front is the project's HTTP entry point. It is nil if no service is known to serve HTTP.
 	SQL     bool     // Client is an SQL protocol, so the workload runs transactions
-	Supply  []string // shell commands that produce the missing images
+	Supply  []string // Supply lists the shell commands that pull or build the missing images.
 	Notes   []string // sentences that explain choices to the user
 }
 
-// A Role is an entry of target.services.
+// A Role is the entry of one service in the target.services section of a generated scenario.
 type Role struct {
 	Service               string
 	Replica, Job, LeftOut bool
@@ -39,7 +39,7 @@ type Victim struct {
 	Volatile bool   // the service is configured so that a crash loses acknowledged writes
 }
 
-// maxVictims limits the number of victims, which keeps the generated timeline short.
+// maxFaultTargets limits the number of services that get faults, which keeps the generated timeline short.
 const maxVictims = 3
 
 // NewDraft chooses the replicas, the fault targets and the load for a compose project. The project's images may still
@@ -105,6 +105,7 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	return d, nil
 }
 
+// addNote adds an explanation for the user to the notes of a draft.
 func (p *project) note(format string, a ...any) { p.notes = append(p.notes, fmt.Sprintf(format, a...)) }
 
 func (st store) hasKVClient() bool { return st.protocol == "redis" || st.protocol == "etcd" }
@@ -198,6 +199,8 @@ func (p *project) draftPort(s *service) int {
 	return cmp.Or(p.httpPort(s), s.clientPort(0))
 }
 
+// draftRoles returns the entries of target.services for a generated scenario. sets holds the replica sets that the
+// scenario uses, and front is the HTTP entry point or nil.
 func (p *project) draftRoles(sets [][]*service, front *Front) (roles []Role) {
 	for _, s := range p.services {
 		r := Role{Service: s.Name, Replica: slices.Contains(sets[0], s)}

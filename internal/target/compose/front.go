@@ -10,10 +10,11 @@ import (
 
 // A Front is the HTTP entry point of a project: the service to which a generated scenario sends HTTP requests.
 type Front struct {
-	Group   string
-	Port    int
-	Path    string
-	Guessed bool // no health check without credentials requests Path, so requests to it may fail
+	Group string
+	Port  int
+	Path  string
+	// Guessed is true if requests to Path may fail, because no health check requests that path without credentials.
+	Guessed bool
 }
 
 // Words in the name of a service or its image that mark it as a reverse proxy, or as a supporting tool that is not the
@@ -30,8 +31,8 @@ var (
 	nonHTTPPorts = []int{21, 22, 25, 53, 443, 465, 587, 1025, 1883, 5005, 5678, 6432, 8443, 9229, 23790, 26379, 50051}
 )
 
-// findFront returns the service that is most likely the project's HTTP entry point, or nil. sets holds the replica sets
-// of the project's stores.
+// findHTTPEntryPoint returns the service that is most likely the project's HTTP entry point, or nil. sets holds the
+// replica sets of the project's stores.
 func (p *project) findFront(sets [][]*service) *Front {
 	stateful := slices.Concat(sets...)
 	others := slices.DeleteFunc(slices.Clone(p.services), func(s *service) bool {
@@ -65,8 +66,8 @@ func (p *project) findFront(sets [][]*service) *Front {
 	return f
 }
 
-// frontScore rates how likely a service is to be the HTTP entry point. It returns 0 for a service that cannot be the
-// entry point.
+// entryPointScore rates how likely a service is to be the HTTP entry point. It returns 0 for a service that cannot be
+// the entry point.
 func (p *project) frontScore(s *service, stateful []*service) int {
 	routesByDocker := strings.Contains(strings.Join(s.container.Ignored, " "), "docker.sock") &&
 		s.nameHasWord(proxyWords)

@@ -87,7 +87,8 @@ func (p *project) warnIgnored(services []*service) {
 	}
 }
 
-// ignore warns that a setting at a key of a service has no effect, and records it. what describes the setting.
+// ignoreSetting warns that a setting at a key of a service has no effect, and records that. The parameter what
+// describes the setting.
 func (p *project) ignore(service, key, hint, what string) {
 	p.warn(service, key, hint, "%s is ignored (%s)", what, service)
 	p.recordIgnored(service, key, what)

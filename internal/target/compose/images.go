@@ -135,8 +135,8 @@ func SplitEntry(entry string) (name, path string) {
 	return "", entry
 }
 
-// supplyCommands returns the shell commands that pull or build the missing images and save them to an archive. Paths in
-// the commands are relative to the working directory.
+// imageFetchCommands returns the shell commands that pull or build the missing images and save them to an archive.
+// Paths in the commands are relative to the working directory.
 func (p *project) supplyCommands(services, missing []*service) (commands []string) {
 	var build, names []string
 	for _, s := range missing {

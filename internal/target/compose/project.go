@@ -46,9 +46,10 @@ func (p Problem) String() string {
 // A project holds the state of a compose project while it is being resolved.
 type project struct {
 	*types.Project
-	spec             Spec
-	shared           plan.Program // program fields that the scenario sets on the target as a whole
-	isDraft          bool         // set by NewDraft; missing images are then not an error
+	spec   Spec
+	shared plan.Program // program fields that the scenario sets on the target as a whole
+	// isDraft is true while [NewDraft] generates a starter scenario. Missing images are then not an error.
+	isDraft          bool
 	dir, displayDir  string       // the scenario's directory, as an absolute path and as the user wrote it
 	projectDir       string       // absolute path of the first compose file's directory
 	services         []*service   // the services that have nodes, in start order
@@ -56,7 +57,7 @@ type project struct {
 	files            []sourceFile // the parsed compose files, used to find the positions of problems
 	errors, warnings []Problem
 	ignored          map[string][]string // ignored settings by service name; see [plan.Container.Ignored]
-	notes            []string            // see [Draft.Notes]
+	notes            []string            // explanations for the user; see [Draft.Notes]
 }
 
 type sourceFile struct {

@@ -32,7 +32,7 @@ func findJobs(services []*service) {
 }
 
 // guessReplicas returns the services that clients most likely connect to. These are the largest family of services (see
-// [service.family]) that uses the port, excluding proxies, exporters and jobs. port is 0 if it is unknown.
+// [service.relatedServices]) that uses the port, excluding proxies, exporters and jobs. port is 0 if it is unknown.
 func guessReplicas(services []*service, port int) []*service {
 	rest := slices.DeleteFunc(slices.Clone(services), func(s *service) bool { return s.job })
 	inFamily := func(test func(*service) bool) func(*service) bool {
@@ -82,6 +82,7 @@ func countNodes(services []*service) (n int) {
 	return n
 }
 
+// containsAnyWord reports whether any of the texts contains one of the lower-case words as a whole word, in any case.
 func hasWord(words []string, texts ...string) bool {
 	text := strings.ToLower(strings.Join(texts, " "))
 	parts := strings.FieldsFunc(text, func(r rune) bool { return r < 'a' || r > 'z' })

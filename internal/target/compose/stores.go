@@ -16,7 +16,7 @@ import (
 type store struct {
 	names    string // space-separated names of the store's images and programs
 	port     int
-	protocol string // redis, etcd, http, postgres, mysql or amqp; "" for any other
+	protocol string // the client protocol: redis, etcd, http, postgres, mysql or amqp, or "" for any other protocol
 	portVars string // space-separated environment variables that set the store's port
 }
 

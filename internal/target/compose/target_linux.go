@@ -90,7 +90,8 @@ func hostMounts(mounts []plan.Mount, dir string) (out []cluster.Mount, err error
 	return out, nil
 }
 
-// Furniture implements [cluster.Furnished].
+// Furniture implements [cluster.Furnished]. It returns the root file system, mounts, host names and limits of the
+// service's container.
 func (t *target) Furniture() cluster.Furniture { return t.furniture }
 
 // Command implements [cluster.Target].
