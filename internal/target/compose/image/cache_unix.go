@@ -84,7 +84,7 @@ func (c Cache) listingPath(source string) string {
 	if c.Dir == "" || unix.Stat(source, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return ""
 	}
-	const format = 2 // Increment format when [Image] gains a field.
+	const format = 2 // Increment cacheFormatVersion when [Image] gains a field.
 	version := sha256.Sum256(fmt.Append(nil, format, filepath.Base(source), st.Dev, st.Ino, st.Size, st.Mtim, st.Ctim))
 	return filepath.Join(c.Dir, hex.EncodeToString(version[:16])+".json")
 }

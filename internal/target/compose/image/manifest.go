@@ -27,7 +27,7 @@ const (
 	refNameAnnotation  = "org.opencontainers.image.ref.name" // holds either a full name or only a tag
 )
 
-// A lister collects the images of one archive.
+// An imageLister collects the images of one archive.
 type lister struct {
 	*archive
 	base      string // the archive's file name without extensions, used as the repository of images that have none
