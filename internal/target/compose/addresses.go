@@ -18,11 +18,11 @@ import (
 func (p *project) assignInstances() {
 	taken := map[netip.Addr]string{cluster.IP4(0): "brownout's clients"}
 	for _, s := range p.services {
-		s.container.Instances = make([]plan.Instance, s.count)
+		s.container.Instances = make([]plan.Instance, s.nodeCount)
 		for _, name := range slices.Sorted(maps.Keys(s.Networks)) {
 			if n := s.Networks[name]; n != nil {
-				p.assignStatic(s, name, "ipv4_address", n.Ipv4Address, taken)
-				p.assignStatic(s, name, "ipv6_address", n.Ipv6Address, taken)
+				p.assignStaticAddress(s, name, "ipv4_address", n.Ipv4Address, taken)
+				p.assignStaticAddress(s, name, "ipv6_address", n.Ipv6Address, taken)
 			}
 		}
 	}
@@ -31,40 +31,40 @@ func (p *project) assignInstances() {
 		for k := range s.container.Instances {
 			port++
 			node := &s.container.Instances[k]
-			if s.count > 1 {
+			if s.nodeCount > 1 {
 				node.Name = fmt.Sprintf("%s-%s-%d", p.Name, s.Name, k+1)
 			}
-			p.assignDynamic(s, node, taken)
+			p.assignDynamicAddresses(s, node, taken)
 			defaultIP := cluster.IP4(port)
 			if node.IP4().IsValid() {
 				continue
 			}
 			if taken[defaultIP] != "" {
-				p.fail(s.Name, "networks", "use another subnet", "service %s gets %s, the address of %s",
+				p.addError(s.Name, "networks", "use another subnet", "service %s gets %s, the address of %s",
 					s.Name, defaultIP, taken[defaultIP])
 			}
 			taken[defaultIP] = "service " + s.Name
 		}
-		if s.count == 1 && s.container.Instances[0].Addresses == nil {
+		if s.nodeCount == 1 && s.container.Instances[0].Addresses == nil {
 			s.container.Instances = nil
 		}
 	}
 }
 
-// assignStatic parses text as an IP address and assigns it to the first node of a service. It does nothing if text is
+// assignStaticAddress parses text as an IP address and assigns it to the first node of a service. It does nothing if text is
 // empty.
-func (p *project) assignStatic(s *service, network, key, text string, taken map[netip.Addr]string) {
+func (p *project) assignStaticAddress(s *service, network, key, text string, taken map[netip.Addr]string) {
 	if text == "" {
 		return
 	}
 	at := "networks." + network + "." + key
 	ip, err := netip.ParseAddr(text)
 	if err != nil || !ip.IsGlobalUnicast() || ip.Is4() != (key == "ipv4_address") || ip.Is4In6() {
-		p.fail(s.Name, at, "use an address of the network's subnet", "service %s: %q is no valid %s", s.Name, text, key)
+		p.addError(s.Name, at, "use an address of the network's subnet", "service %s: %q is no valid %s", s.Name, text, key)
 		return
 	}
 	if taken[ip] != "" {
-		p.fail(s.Name, at, "use another address", "service %s: %s is also the address of %s", s.Name, ip, taken[ip])
+		p.addError(s.Name, at, "use another address", "service %s: %s is also the address of %s", s.Name, ip, taken[ip])
 		return
 	}
 	taken[ip] = "service " + s.Name
@@ -72,7 +72,7 @@ func (p *project) assignStatic(s *service, network, key, text string, taken map[
 	if ip.Is4() {
 		bits = 24
 	}
-	for _, pool := range p.pools(network) {
+	for _, pool := range p.ipamPools(network) {
 		if subnet, err := netip.ParsePrefix(pool.Subnet); err == nil && subnet.Contains(ip) {
 			bits = subnet.Bits()
 		}
@@ -82,23 +82,23 @@ func (p *project) assignStatic(s *service, network, key, text string, taken map[
 }
 
 // ipamPools returns the address pools that the compose file declares for a network.
-func (p *project) pools(network string) []*types.IPAMPool {
+func (p *project) ipamPools(network string) []*types.IPAMPool {
 	return slices.DeleteFunc(slices.Clone(p.Networks[network].Ipam.Config), func(pool *types.IPAMPool) bool {
 		return pool == nil
 	})
 }
 
-// assignDynamic gives a node the lowest free address of each subnet in which it has none, as Docker does.
-func (p *project) assignDynamic(s *service, node *plan.Instance, taken map[netip.Addr]string) {
+// assignDynamicAddresses gives a node the lowest free address of each subnet in which it has none, as Docker does.
+func (p *project) assignDynamicAddresses(s *service, node *plan.Instance, taken map[netip.Addr]string) {
 	for _, network := range slices.Sorted(maps.Keys(s.Networks)) {
-		for _, pool := range p.pools(network) {
+		for _, pool := range p.ipamPools(network) {
 			subnet, err := netip.ParsePrefix(pool.Subnet)
 			if err != nil || !subnet.Addr().Is4() || slices.ContainsFunc(node.Addresses, subnet.Overlaps) {
 				continue
 			}
-			ip, ok := freeAddress(subnet.Masked(), pool, taken)
+			ip, ok := lowestFreeAddress(subnet.Masked(), pool, taken)
 			if !ok {
-				p.fail(s.Name, "networks", "use a larger private subnet", "service %s: %s has no free address",
+				p.addError(s.Name, "networks", "use a larger private subnet", "service %s: %s has no free address",
 					s.Name, cmp.Or(pool.IPRange, pool.Subnet))
 				return
 			}
@@ -110,7 +110,7 @@ func (p *project) assignDynamic(s *service, node *plan.Instance, taken map[netip
 
 // lowestFreeAddress returns the lowest address of a pool that is not taken and is not the network, gateway or broadcast
 // address. It reports whether a usable address was found.
-func freeAddress(subnet netip.Prefix, pool *types.IPAMPool, taken map[netip.Addr]string) (netip.Addr, bool) {
+func lowestFreeAddress(subnet netip.Prefix, pool *types.IPAMPool, taken map[netip.Addr]string) (netip.Addr, bool) {
 	from, err := netip.ParsePrefix(pool.IPRange)
 	if err != nil {
 		from = subnet

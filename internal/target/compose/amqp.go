@@ -14,12 +14,12 @@ func (p *project) speaksAMQP() bool { return slices.Equal(p.shared.Client, []str
 // variable, then at a mounted rabbitmq.conf, and then at the variable of Bitnami's image.
 func (p *project) rabbitSetting(official, bitnami, key string) (value string) {
 	for _, s := range p.services {
-		if !s.replica {
+		if !s.isReplica {
 			continue
 		}
 		conf := p.readMounted(s, cmp.Or(s.env["RABBITMQ_CONFIG_FILE"], "/etc/rabbitmq/rabbitmq.conf"))
-		value = cmp.Or(value, p.envValue(s, official), findLast(`(?m)^[ \t]*`+key+`[ \t]*=[ \t]*(\S+)`, conf))
-		if hasWord([]string{"bitnami", "bitnamilegacy"}, s.repository()) {
+		value = cmp.Or(value, p.envValue(s, official), findLastMatch(`(?m)^[ \t]*`+key+`[ \t]*=[ \t]*(\S+)`, conf))
+		if containsAnyWord([]string{"bitnami", "bitnamilegacy"}, s.repository()) {
 			value = cmp.Or(value, p.envValue(s, bitnami))
 		}
 	}

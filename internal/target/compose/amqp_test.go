@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestAMQPLogin(t *testing.T) {
+func TestRabbitMQLoginIsReadFromEnvironmentOrConfigFile(t *testing.T) {
 	for service, want := range map[string]string{
 		`environment: {RABBITMQ_PASSWORD: unused}`:                                ":@",
 		`environment: {RABBITMQ_DEFAULT_USER: app, RABBITMQ_DEFAULT_VHOST: jobs}`: "app:guest@jobs",

@@ -43,7 +43,7 @@ func (p *project) markSharedBinds() {
 // sharesWritesWith reports whether a write through one of the two mounts can be visible to another node through the
 // other mount.
 func (b bindMount) sharesWritesWith(o bindMount) bool {
-	twoNodes := b.service != o.service || b.service.count > 1
+	twoNodes := b.service != o.service || b.service.nodeCount > 1
 	return twoNodes && !(b.ReadOnly && o.ReadOnly) && (isUnder(b.path, o.path) || isUnder(o.path, b.path))
 }
 

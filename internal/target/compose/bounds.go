@@ -24,18 +24,18 @@ const (
 // A limitChecker measures everything that compose-go will read and expand before the library runs, because the library
 // has no size limits of its own.
 type limitChecker struct {
-	env      map[string]string
-	extended map[string]bool
-	files    int
-	values   int
-	bytes    int
-	problem  *Problem // the first problem found, or nil
+	env           map[string]string
+	extendedFiles map[string]bool
+	fileCount     int
+	valueCount    int
+	byteCount     int
+	problem       *Problem // the first problem found, or nil
 }
 
 // checkSizeLimits returns the first place where the project exceeds a size limit, or nil. env holds the variables to
 // substitute in paths.
-func (p *project) checkBounds(env map[string]string) *Problem {
-	s := limitChecker{env: env, extended: map[string]bool{}}
+func (p *project) checkSizeLimits(env map[string]string) *Problem {
+	s := limitChecker{env: env, extendedFiles: map[string]bool{}}
 	for _, f := range p.files {
 		s.checkFile(f, filepath.Dir(p.files[0].name))
 	}
@@ -52,15 +52,15 @@ func checkDotEnv(dir string) error {
 	return err
 }
 
-func (s *limitChecker) fail(f sourceFile, n *yaml.Node, format string, a ...any) {
+func (s *limitChecker) recordProblem(f sourceFile, n *yaml.Node, format string, a ...any) {
 	s.problem = cmp.Or(s.problem, &Problem{File: f.name, Line: n.Line, Col: n.Column, Msg: fmt.Sprintf(format, a...)})
 }
 
 func (s *limitChecker) addToTotals(f sourceFile, n *yaml.Node, values, bytes int) {
-	s.values += values
-	s.bytes += bytes
-	if s.values > maxValues || s.bytes > 2*maxFileBytes {
-		s.fail(f, n, "with its aliases, port ranges and files, the project has more than %d values or %d bytes",
+	s.valueCount += values
+	s.byteCount += bytes
+	if s.valueCount > maxValues || s.byteCount > 2*maxFileBytes {
+		s.recordProblem(f, n, "with its aliases, port ranges and files, the project has more than %d values or %d bytes",
 			maxValues, 2*maxFileBytes)
 	}
 }
@@ -93,7 +93,7 @@ func (s *limitChecker) checkFile(f sourceFile, dir string) {
 		for _, n := range scalarOrItemsOf(include, "path") {
 			home = cmp.Or(home, filepath.Dir(resolvePath(dir, s.interpolate(n))))
 			if err := checkDotEnv(home); err != nil {
-				s.fail(f, n, "%v", err)
+				s.recordProblem(f, n, "%v", err)
 			}
 			s.checkReferenced(f, n, dir, home)
 		}
@@ -105,7 +105,7 @@ func (s *limitChecker) checkFile(f sourceFile, dir string) {
 	}
 }
 
-var portRange = regexp.MustCompile(`(\d{1,5})-(\d{1,5})(/\w+)?$`)
+var portRangePattern = regexp.MustCompile(`(\d{1,5})-(\d{1,5})(/\w+)?$`)
 
 func (s *limitChecker) checkService(f sourceFile, service *yaml.Node, dir string) {
 	for _, entry := range append(itemsOf(service, "env_file"), itemsOf(service, "label_file")...) {
@@ -114,7 +114,7 @@ func (s *limitChecker) checkService(f sourceFile, service *yaml.Node, dir string
 		}
 	}
 	for _, n := range itemsOf(service, "ports") {
-		if m := portRange.FindStringSubmatch(s.interpolate(n)); m != nil {
+		if m := portRangePattern.FindStringSubmatch(s.interpolate(n)); m != nil {
 			first, _ := strconv.Atoi(m[1]) // The pattern matches only digits, so Atoi cannot fail.
 			last, _ := strconv.Atoi(m[2])
 			s.addToTotals(f, n, valuesPerPort*max(last-first, 0), 0)
@@ -122,8 +122,8 @@ func (s *limitChecker) checkService(f sourceFile, service *yaml.Node, dir string
 	}
 	for _, extends := range itemsOf(service, "extends") {
 		for _, n := range itemsOf(extends, "file") {
-			if name := resolvePath(dir, s.interpolate(n)); !s.extended[name] {
-				s.extended[name] = true
+			if name := resolvePath(dir, s.interpolate(n)); !s.extendedFiles[name] {
+				s.extendedFiles[name] = true
 				s.checkReferenced(f, n, dir, filepath.Dir(name))
 			}
 		}
@@ -139,7 +139,7 @@ func (s *limitChecker) readReferenced(f sourceFile, n *yaml.Node, dir string) []
 	}
 	text, err := readFile(resolvePath(dir, name), maxFileBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
-		s.fail(f, n, "%v", err)
+		s.recordProblem(f, n, "%v", err)
 	}
 	s.addToTotals(f, n, 0, len(text))
 	return text
@@ -148,9 +148,9 @@ func (s *limitChecker) readReferenced(f sourceFile, n *yaml.Node, dir string) []
 // checkReferenced checks the compose file that n names, relative to dir. The paths inside that file are relative to
 // home.
 func (s *limitChecker) checkReferenced(f sourceFile, n *yaml.Node, dir, home string) {
-	s.files++
-	if s.files > maxFiles {
-		s.fail(f, n, "include and extends form a cycle, or load more than %d files", maxFiles)
+	s.fileCount++
+	if s.fileCount > maxFiles {
+		s.recordProblem(f, n, "include and extends form a cycle, or load more than %d files", maxFiles)
 	}
 	var doc yaml.Node
 	if yaml.Unmarshal(s.readReferenced(f, n, dir), &doc) == nil && len(doc.Content) > 0 {

@@ -61,11 +61,11 @@ func Resolve(spec Spec, shared plan.Program, dir string) Resolved {
 	if !p.resolve(dir) {
 		return Resolved{Errors: p.errors, Warnings: p.warnings}
 	}
-	return Resolved{Groups: p.groups(), Warnings: p.warnings, Auth: p.login()}
+	return Resolved{Groups: p.nodeGroups(), Warnings: p.warnings, Auth: p.replicaLogin()}
 }
 
 // replicaLogin returns the credentials that the replicas are configured with, or nil if none are known.
-func (p *project) login() *plan.Auth {
+func (p *project) replicaLogin() *plan.Auth {
 	if p.speaksAMQP() {
 		return p.amqpLogin()
 	}
@@ -76,7 +76,7 @@ func (p *project) login() *plan.Auth {
 		s.Register()
 		return &login
 	}
-	first := p.services[slices.IndexFunc(p.services, func(s *service) bool { return s.replica })]
+	first := p.services[slices.IndexFunc(p.services, func(s *service) bool { return s.isReplica })]
 	password := p.redisPassword(first)
 	if password == "" || !slices.Equal(p.shared.Client, []string{"redis"}) {
 		return nil
@@ -114,7 +114,7 @@ func (p *project) selectServices() bool {
 		_, enabled := p.Services[name]
 		if _, disabled := p.DisabledServices[name]; !enabled && !disabled {
 			hint := cmp.Or(nearest.Hint(name, p.ServiceNames()), "it has "+strings.Join(p.ServiceNames(), ", "))
-			p.failField("services."+name, hint, "%s has no service %q", p.files[0].name, name)
+			p.addFieldError("services."+name, hint, "%s has no service %q", p.files[0].name, name)
 		}
 	}
 	for _, config := range p.servicesInStartOrder() {
@@ -126,7 +126,7 @@ func (p *project) selectServices() bool {
 		}
 	}
 	if n := countNodes(p.services); n < 1 || n > cluster.MaxNodes {
-		p.failField("file", "select services with profiles, or with services: {NAME: {nodes: 0}}",
+		p.addFieldError("file", "select services with profiles, or with services: {NAME: {nodes: 0}}",
 			"%s has %d containers to start; want 1 to %d", p.files[0].name, n, cluster.MaxNodes)
 	}
 	return p.errors == nil
@@ -134,7 +134,7 @@ func (p *project) selectServices() bool {
 
 // assignRoles decides which services are jobs and which are replicas, and chooses the replicas' ports.
 func (p *project) assignRoles() {
-	findJobs(p.services)
+	markJobs(p.services)
 	var undecided, explicitReplicas []*service
 	for _, s := range p.services {
 		o := p.spec.Services[s.Name]
@@ -143,14 +143,14 @@ func (p *project) assignRoles() {
 			undecided = append(undecided, s)
 		case *o.Replica:
 			explicitReplicas = append(explicitReplicas, s)
-			s.job = false
+			s.isJob = false
 		}
 		if o.Job != nil {
-			s.job = *o.Job
+			s.isJob = *o.Job
 		}
 		awaited := slices.ContainsFunc(p.services, func(other *service) bool { return awaitsCompletion(other, s.Name) })
-		if (s.job && slices.Contains(explicitReplicas, s)) || (!s.job && awaited) {
-			p.failField("services."+s.Name, "remove replica and job",
+		if (s.isJob && slices.Contains(explicitReplicas, s)) || (!s.isJob && awaited) {
+			p.addFieldError("services."+s.Name, "remove replica and job",
 				"service %s runs once, so it is a job and no replica", s.Name)
 		}
 	}
@@ -160,7 +160,7 @@ func (p *project) assignRoles() {
 		replicas = guessReplicas(undecided, cmp.Or(p.shared.Port, defaultPort))
 	}
 	if len(replicas) == 0 {
-		p.failField("file", "write services: {NAME: {replica: true}}",
+		p.addFieldError("file", "write services: {NAME: {replica: true}}",
 			"no service of %s serves clients", p.files[0].name)
 	}
 	var declaredPort int // the first client port that any replica declares
@@ -168,36 +168,36 @@ func (p *project) assignRoles() {
 		declaredPort = cmp.Or(declaredPort, s.clientPort(defaultPort))
 	}
 	for _, s := range replicas {
-		s.replica = true
-		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.shared.Port, p.ownPort(s, defaultPort), declaredPort,
+		s.isReplica = true
+		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.shared.Port, p.serviceClientPort(s, defaultPort), declaredPort,
 			defaultPort,
-			s.store().port)
+			s.detectStore().port)
 		if s.port == 0 && !p.isDraft {
-			p.failField("port", "write services: {"+s.Name+": {port: 7000}}",
+			p.addFieldError("port", "write services: {"+s.Name+": {port: 7000}}",
 				"service %s declares no port, and the target has none", s.Name)
 			break
 		}
 	}
 }
 
-// ownPort returns the client port that a service configures or declares, or 0 if there is none. defaultPort is the
+// serviceClientPort returns the client port that a service configures or declares, or 0 if there is none. defaultPort is the
 // protocol's default port.
-func (p *project) ownPort(s *service, defaultPort int) int {
-	if port := p.configuredPort(s); port != 0 && (len(s.Ports) == 0 || s.exposes(port)) {
+func (p *project) serviceClientPort(s *service, defaultPort int) int {
+	if port := p.configuredPort(s); port != 0 && (len(s.Ports) == 0 || s.exposesPort(port)) {
 		return port
 	}
 	return s.clientPort(defaultPort)
 }
 
-// groups returns one node group for each service.
-func (p *project) groups() (groups []plan.Group) {
+// nodeGroups returns one node group for each service.
+func (p *project) nodeGroups() (groups []plan.Group) {
 	for _, s := range p.services {
 		o := p.spec.Services[s.Name]
 		program := &plan.Program{Command: s.argv, Env: s.env, Container: &s.container, Port: cmp.Or(s.port, o.Port)}
-		if s.health != nil && !s.job {
+		if s.healthCommand != nil && !s.isJob {
 			program.Ready = p.healthProbe(s)
 		}
-		if s.replica {
+		if s.isReplica {
 			program.Client = p.shared.Client
 			program.Database = p.database()
 			program.Leader = p.shared.Leader
@@ -208,14 +208,14 @@ func (p *project) groups() (groups []plan.Group) {
 			if o.Leader != "" {
 				program.Leader = plan.Question{Node: o.Leader}
 			}
-			program.Leader.Node = p.groupNames(program.Leader.Node)
+			program.Leader.Node = p.replaceServiceNamesWithGroups(program.Leader.Node)
 			program.Leaders = p.shared.Leaders
 		}
 		if o.Ready.Asked() {
 			program.Ready = o.Ready
 		}
 		g := plan.Group{
-			Name: s.group, Hostname: s.group, Count: s.count, Serves: s.replica, Job: s.job, Program: program,
+			Name: s.group, Hostname: s.group, Count: s.nodeCount, Serves: s.isReplica, Job: s.isJob, Program: program,
 			Metrics: o.Metrics, Set: o.Set,
 		}
 		for _, other := range p.services {
@@ -228,8 +228,8 @@ func (p *project) groups() (groups []plan.Group) {
 	return groups
 }
 
-// groupNames replaces each service name in a comma-separated list with the name of its node group.
-func (p *project) groupNames(list string) string {
+// replaceServiceNamesWithGroups replaces each service name in a comma-separated list with the name of its node group.
+func (p *project) replaceServiceNamesWithGroups(list string) string {
 	names := strings.Split(list, ",")
 	for i, name := range names {
 		name = strings.TrimSpace(name)

@@ -49,7 +49,7 @@ func resolveProject(t *testing.T, text string, services map[string]Override, mor
 	return Resolve(spec, plan.Program{Port: 7000, Client: []string{"redis"}, Env: map[string]string{"TAG": "1"}}, ".")
 }
 
-func TestServiceIsMergedWithItsImage(t *testing.T) {
+func TestServiceSettingsAreMergedWithImageConfig(t *testing.T) {
 	r := resolveProject(t, `
 services:
   db:
@@ -116,7 +116,7 @@ secrets: {pw: {file: ./.env}}
 	}
 }
 
-func TestResolveInfersReplicasAndJobs(t *testing.T) {
+func TestReplicasAndOneShotJobsAreInferredFromComposeFile(t *testing.T) {
 	const members = `a: {image: "db:1"}, b: {image: "db:1"}, `
 	for _, c := range []struct {
 		services  string
@@ -186,7 +186,7 @@ func TestResolveErrorsIncludeFileAndLine(t *testing.T) {
 	}
 }
 
-func TestOneWarningForEachIgnoredKey(t *testing.T) {
+func TestEachIgnoredComposeKeyYieldsOneWarning(t *testing.T) {
 	r := resolveProject(t, `version: "3"
 x-all: &all
   image: db:1
@@ -216,7 +216,7 @@ volumes: {both: }
 	}
 }
 
-func TestLookupUser(t *testing.T) {
+func TestContainerUserIsResolvedFromPasswdAndGroupFiles(t *testing.T) {
 	const passwd, group = "root:x:0:0::/root:/bin/sh\ndb:x:70:71::/var/db:/bin/sh\n", "db:x:71:\nssl:x:9:www,db\n"
 	for spec, want := range map[string]string{
 		"": "{0 0 [] /root}", "db": "{70 71 [9] /var/db}", "70": "{70 71 [9] /var/db}", "db:ssl": "{70 9 [] /var/db}",

@@ -11,12 +11,12 @@ import (
 // Many archives record no digests, so an image that is pinned by digest needs an entry NAME@DIGEST=PATH in
 // target.images.
 
-// findPinned returns the image that a reference with a digest refers to, and reports whether the match is unique. It
+// findPinnedImage returns the image that a reference with a digest refers to, and reports whether the match is unique. It
 // first considers the images of the same repository, then the images without a name (which is how docker save writes a
 // pinned image), and then all images.
-func findPinned(images []image.Image, ref string) (image.Image, bool) {
+func findPinnedImage(images []image.Image, ref string) (image.Image, bool) {
 	for _, fits := range []func(image.Image) bool{
-		func(i image.Image) bool { return inSameRepository(i, ref) },
+		func(i image.Image) bool { return isInSameRepository(i, ref) },
 		func(i image.Image) bool { return len(i.Names) == 0 },
 		func(image.Image) bool { return true },
 	} {
@@ -30,39 +30,39 @@ func findPinned(images []image.Image, ref string) (image.Image, bool) {
 	return image.Image{}, false
 }
 
-func inSameRepository(i image.Image, ref string) bool {
+func isInSameRepository(i image.Image, ref string) bool {
 	return slices.ContainsFunc(i.Names, func(name string) bool { return image.SameRepository(name, ref) })
 }
 
-// withPinned returns the images of the archive at path, plus a copy of the image that ref refers to, with ref as its
+// appendPinnedImage returns the images of the archive at path, plus a copy of the image that ref refers to, with ref as its
 // name.
-func (p *project) withPinned(images []image.Image, ref, path string) []image.Image {
+func (p *project) appendPinnedImage(images []image.Image, ref, path string) []image.Image {
 	if _, _, err := image.Find(images, ref); err == nil {
 		return images
 	}
-	i, ok := findPinned(images, ref)
+	i, ok := findPinnedImage(images, ref)
 	switch {
 	case !ok:
-		p.failField("images", "save that image in an archive of its own",
+		p.addFieldError("images", "save that image in an archive of its own",
 			"%s does not have exactly one image for %s that can be %s", path, image.Platform, ref)
 	case len(i.Digests) > 0:
-		p.failField("images", "save the pinned image, or replace the service's image in an override file",
+		p.addFieldError("images", "save the pinned image, or replace the service's image in an override file",
 			"the image in %s has the digest %s, so it is not %s", path, i.Digests[0], ref)
 	}
 	i.Names = []string{ref}
 	return append(images, i)
 }
 
-// pinnedEntry guesses which image a service's digest reference refers to. It returns that image and an entry for
+// guessPinnedImage guesses which image a service's digest reference refers to. It returns that image and an entry for
 // target.images, or an empty entry if it cannot guess.
-func (p *project) pinnedEntry(all []image.Image, s *service) (image.Image, string) {
-	i, ok := findPinned(all, s.Image)
+func (p *project) guessPinnedImage(all []image.Image, s *service) (image.Image, string) {
+	i, ok := findPinnedImage(all, s.Image)
 	if !ok || !strings.Contains(s.Image, "@") || len(i.Digests) > 0 ||
-		(len(i.Names) > 0 && !inSameRepository(i, s.Image)) {
+		(len(i.Names) > 0 && !isInSameRepository(i, s.Image)) {
 		return image.Image{}, ""
 	}
 	alsoPinned := func(o *service) bool {
-		other, _ := findPinned(all, o.Image)
+		other, _ := findPinnedImage(all, o.Image)
 		return strings.Contains(o.Image, "@") && o.Image != s.Image && other.ID == i.ID
 	}
 	if slices.ContainsFunc(p.services, alsoPinned) {

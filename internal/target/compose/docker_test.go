@@ -44,7 +44,7 @@ networks:
 	}
 }
 
-func TestResolveMarksSharedMounts(t *testing.T) {
+func TestMountsThatSeveralNodesWriteAreMarkedShared(t *testing.T) {
 	for _, c := range [][3]string{
 		{"./d:/x", "./d:/y:ro", "bind d  true bind d  true"},
 		{"./d/e/f:/x", "./d:/y", "bind d e/f true bind d  true"},
@@ -75,7 +75,7 @@ func TestResolveRecordsIgnoredKeysAndUnsetsValuelessVariables(t *testing.T) {
 	}
 }
 
-func TestImagePinnedByDigest(t *testing.T) {
+func TestImagePinnedByDigestNeedsAnExplicitArchiveEntry(t *testing.T) {
 	ref := "db@sha256:" + strings.Repeat("1", 64)
 	entry := ref + "=images.tar"
 	r := resolveProject(t, "services: {a: {image: "+ref+"}, b: {image: tool}}", nil)
@@ -89,7 +89,7 @@ func TestImagePinnedByDigest(t *testing.T) {
 	}
 }
 
-func TestRedisPassword(t *testing.T) {
+func TestRedisPasswordIsReadFromCommandOrConfigFile(t *testing.T) {
 	for service, want := range map[string]string{
 		`command: redis-server --requirepass first-pw --save ""`:                          "first-pw",
 		`command: [redis-server, --requirepass, "two words"]`:                             "two words",

@@ -40,7 +40,7 @@ type Victim struct {
 }
 
 // maxFaultTargets limits the number of services that get faults, which keeps the generated timeline short.
-const maxVictims = 3
+const maxFaultTargets = 3
 
 // NewDraft chooses the replicas, the fault targets and the load for a compose project. The project's images may still
 // be missing.
@@ -50,11 +50,11 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 		return Draft{}, errors.New(p.errors[0].String())
 	}
 	sets := p.replicaSets()
-	d := Draft{Front: p.findFront(sets)}
+	d := Draft{Front: p.findHTTPEntryPoint(sets)}
 	// Without an HTTP entry point, only a built-in client can produce a real load, so prefer a store that has one.
 	if d.Front == nil {
 		i := slices.IndexFunc(sets, func(set []*service) bool {
-			return set[0].store().hasKVClient() || set[0].store().speaksSQL() || set[0].store().protocol == "amqp"
+			return set[0].detectStore().hasKVClient() || set[0].detectStore().speaksSQL() || set[0].detectStore().protocol == "amqp"
 		})
 		if i > 0 {
 			sets = slices.Concat(sets[i:i+1], sets[:i], sets[i+1:])
@@ -62,7 +62,7 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	}
 	if sets == nil {
 		replicas := guessReplicas(filterOrAll(p.services, func(s *service) bool { return p.draftPort(s) != 0 }), 0)
-		if len(replicas) == 0 || (p.draftPort(replicas[0]) == 0 && p.supplyCmds == nil) {
+		if len(replicas) == 0 || (p.draftPort(replicas[0]) == 0 && p.imageFetchCmds == nil) {
 			return Draft{}, fmt.Errorf("no service of %s is a known store or declares a port; "+
 				"add expose: [PORT] to the one that clients use", p.files[0].name)
 		}
@@ -70,43 +70,45 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	}
 	first := sets[0][0]
 	// Prefer HTTP to SQL, because an application's own requests reach all of its stores.
-	d.SQL = first.store().speaksSQL() && d.Front == nil
-	broker := first.store().protocol == "amqp"
-	if first.store().hasKVClient() || d.SQL || (broker && d.Front == nil) {
-		d.Client = first.store().protocol
+	d.SQL = first.detectStore().speaksSQL() && d.Front == nil
+	broker := first.detectStore().protocol == "amqp"
+	if first.detectStore().hasKVClient() || d.SQL || (broker && d.Front == nil) {
+		d.Client = first.detectStore().protocol
 	}
 	if d.Client != "" || d.Front == nil { // The load reaches only the first store.
 		sets = sets[:1]
 	}
-	for _, set := range sets[:min(len(sets), maxVictims)] {
-		d.Victims = append(d.Victims, p.newVictim(set[0]))
+	for _, set := range sets[:min(len(sets), maxFaultTargets)] {
+		d.Victims = append(d.Victims, p.newFaultTarget(set[0]))
 	}
 	if d.Client == "etcd" || (d.SQL && countNodes(sets[0]) > 1) {
 		d.Victims[0].On = "leader"
 	}
 	d.Roles = p.draftRoles(sets, d.Front)
 	if d.SQL || d.Client == "amqp" {
-		p.note("Clients log in with the account in the environment of %s, which is read at each run.", first.Name)
-	} else if first.store().speaksSQL() {
-		p.note("To check the transactions of %s instead, write target.client: %s and workload: {kind: txn}.",
-			first.Name, first.store().protocol)
+		p.addNote("Clients log in with the account in the environment of %s, which is read at each run.", first.Name)
+	} else if first.detectStore().speaksSQL() {
+		p.addNote("To check the transactions of %s instead, write target.client: %s and workload: {kind: txn}.",
+			first.Name, first.detectStore().protocol)
 	} else if broker {
-		p.note("To check the queues of %s instead, write target.client: amqp and workload: {kind: queue}.", first.Name)
+		p.addNote("To check the queues of %s instead, write target.client: amqp and workload: {kind: queue}.", first.Name)
 	}
 	if d.Client == "redis" && p.redisPassword(first) != "" {
-		p.note("Clients log in with the password of %s, which is read at each run.", first.Name)
+		p.addNote("Clients log in with the password of %s, which is read at each run.", first.Name)
 	}
-	if d.Client == "redis" && p.setting(first, "port") == "0" {
-		p.note("%s accepts only TLS: add target.tls.", first.Name)
+	if d.Client == "redis" && p.serviceSetting(first, "port") == "0" {
+		p.addNote("%s accepts only TLS: add target.tls.", first.Name)
 	}
 	d.Spec = p.spec
-	d.Supply = p.supplyCmds
+	d.Supply = p.imageFetchCmds
 	d.Notes = p.notes
 	return d, nil
 }
 
 // addNote adds an explanation for the user to the notes of a draft.
-func (p *project) note(format string, a ...any) { p.notes = append(p.notes, fmt.Sprintf(format, a...)) }
+func (p *project) addNote(format string, a ...any) {
+	p.notes = append(p.notes, fmt.Sprintf(format, a...))
+}
 
 func (st store) hasKVClient() bool { return st.protocol == "redis" || st.protocol == "etcd" }
 
@@ -117,7 +119,7 @@ func (st store) speaksSQL() bool { return plan.ProtocolOf(st.protocol).SQL }
 func (p *project) replicaSets() (sets [][]*service) {
 	byStore := map[store][]*service{}
 	for _, s := range p.services {
-		st := s.store()
+		st := s.detectStore()
 		byStore[st] = append(byStore[st], s)
 	}
 	for _, st := range knownStores {
@@ -125,7 +127,7 @@ func (p *project) replicaSets() (sets [][]*service) {
 			set := []*service{filterOrAll(rest, func(s *service) bool { return p.primaryOf(s) == "" })[0]}
 			for i := 0; i < len(set); i++ {
 				for _, s := range rest {
-					if !slices.Contains(set, s) && (p.inSameStore(s, set[i]) || p.inSameStore(set[i], s)) {
+					if !slices.Contains(set, s) && (p.isInSameStore(s, set[i]) || p.isInSameStore(set[i], s)) {
 						set = append(set, s)
 					}
 				}
@@ -139,17 +141,19 @@ func (p *project) replicaSets() (sets [][]*service) {
 
 // primaryOf returns the host that a Redis service replicates from, or "" if there is none.
 func (p *project) primaryOf(s *service) string {
-	host, _, _ := strings.Cut(p.setting(s, "replicaof|slaveof"), " ")
+	host, _, _ := strings.Cut(p.serviceSetting(s, "replicaof|slaveof"), " ")
 	return cmp.Or(host, s.env["REDIS_MASTER_HOST"], s.env["VALKEY_PRIMARY_HOST"])
 }
 
-// inSameStore reports whether s is configured as a member of the same store as o.
-func (p *project) inSameStore(s, o *service) bool {
-	if s.store().protocol != "redis" {
+// isInSameStore reports whether s is configured as a member of the same store as o.
+func (p *project) isInSameStore(s, o *service) bool {
+	if s.detectStore().protocol != "redis" {
 		const number = "-_0123456789"
 		return p.refersTo(s, o) || strings.TrimRight(s.Name, number) == strings.TrimRight(o.Name, number)
 	}
-	sharded := func(s *service) bool { return p.setting(s, "cluster-enabled") == "yes" || s.env["REDIS_NODES"] != "" }
+	sharded := func(s *service) bool {
+		return p.serviceSetting(s, "cluster-enabled") == "yes" || s.env["REDIS_NODES"] != ""
+	}
 	return (sharded(s) && sharded(o)) || slices.Contains(o.hostNames(), p.primaryOf(s))
 }
 
@@ -174,17 +178,17 @@ func (s *service) hostNames() []string {
 	return names
 }
 
-func (p *project) newVictim(s *service) Victim {
+func (p *project) newFaultTarget(s *service) Victim {
 	v := Victim{On: s.group}
-	if s.count > 1 {
+	if s.nodeCount > 1 {
 		v.On += "-1"
 	}
 	ownDisk := HasDisk(&s.container) && !slices.ContainsFunc(s.container.Mounts, func(m plan.Mount) bool {
 		return (m.Shared || m.Kind == plan.MountShared) && !m.ReadOnly && !m.IsFile && m.Subpath == ""
 	})
-	if st := s.store(); st.protocol == "redis" {
-		v.Volatile = p.setting(s, "appendonly") != "yes"
-		v.Syncs = ownDisk && !v.Volatile && p.setting(s, "appendfsync") != "no"
+	if st := s.detectStore(); st.protocol == "redis" {
+		v.Volatile = p.serviceSetting(s, "appendonly") != "yes"
+		v.Syncs = ownDisk && !v.Volatile && p.serviceSetting(s, "appendfsync") != "no"
 	} else {
 		v.Syncs = ownDisk && st.port != 0
 	}
@@ -193,7 +197,7 @@ func (p *project) newVictim(s *service) Victim {
 
 // draftPort returns the port on which clients reach a service, or 0 if it is unknown.
 func (p *project) draftPort(s *service) int {
-	if st := s.store(); st.port != 0 {
+	if st := s.detectStore(); st.port != 0 {
 		return cmp.Or(p.configuredPort(s), st.port)
 	}
 	return cmp.Or(p.httpPort(s), s.clientPort(0))
@@ -209,17 +213,17 @@ func (p *project) draftRoles(sets [][]*service, front *Front) (roles []Role) {
 			r.Port = p.draftPort(s)
 		case front != nil && front.Group == s.group:
 			// The load uses a built-in client, so it does not use the HTTP entry point.
-			if sets[0][0].store().hasKVClient() {
+			if sets[0][0].detectStore().hasKVClient() {
 				continue
 			}
 			r.Port = front.Port
-			if s.health == nil { // Probe with HTTP, because a proxy listens before the application behind it does.
+			if s.healthCommand == nil { // Probe with HTTP, because a proxy listens before the application behind it does.
 				r.ReadyPath = front.Path
 			}
-		case p.runsTests(s):
+		case p.isTestRunner(s):
 			r.LeftOut = true
-			p.note("%s is left out, because it runs tests, which the faults would fail.", s.Name)
-		case strings.Contains(strings.Join(s.argv, " "), "--cluster create") && !s.idles() &&
+			p.addNote("%s is left out, because it runs tests, which the faults would fail.", s.Name)
+		case strings.Contains(strings.Join(s.argv, " "), "--cluster create") && !s.isIdleContainer() &&
 			s.container.Restart != "always":
 			r.Job = true
 		default:
@@ -230,14 +234,14 @@ func (p *project) draftRoles(sets [][]*service, front *Front) (roles []Role) {
 	return roles
 }
 
-var testWords = strings.Fields("test tests tester sut pytest unittest jest mocha rspec phpunit cypress playwright")
+var testRunnerWords = strings.Fields("test tests tester sut pytest unittest jest mocha rspec phpunit cypress playwright")
 
-// runsTests reports whether a service is a test runner that no other service needs.
-func (p *project) runsTests(s *service) bool {
+// isTestRunner reports whether a service is a test runner that no other service needs.
+func (p *project) isTestRunner(s *service) bool {
 	needed := slices.ContainsFunc(p.services, func(o *service) bool { _, ok := o.DependsOn[s.Name]; return ok })
 	runner := slices.ContainsFunc(s.Command[:min(len(s.Command), 3)], func(w string) bool {
-		return slices.Contains(testWords, w)
+		return slices.Contains(testRunnerWords, w)
 	})
-	serves := len(s.Ports)+len(s.Expose) > 0 || s.store().port != 0
-	return !needed && !serves && !s.job && (runner || hasWord(testWords, s.Name))
+	serves := len(s.Ports)+len(s.Expose) > 0 || s.detectStore().port != 0
+	return !needed && !serves && !s.isJob && (runner || containsAnyWord(testRunnerWords, s.Name))
 }

@@ -66,7 +66,7 @@ func formatDraft(d Draft) (text string) {
 	return strings.TrimSpace(text + d.Client)
 }
 
-func TestDraftReplacesMissingEnvFiles(t *testing.T) {
+func TestStarterScenarioFallsBackWhenEnvFilesAreMissing(t *testing.T) {
 	resolveProject(t, `services: {db: {image: "db:${VERSION_HERE}", env_file: [.env, gone.env]}}`, nil,
 		".env.example", "VERSION_HERE=1")
 	d, err := NewDraft(Spec{Files: []string{"compose.yaml"}, Images: []string{"images.tar"}}, ".")
@@ -86,8 +86,8 @@ func FuzzSettings(f *testing.F) {
 	f.Fuzz(func(t *testing.T, script string, port uint16) {
 		p := &project{}
 		want := strconv.Itoa(int(port))
-		s := &service{argv: []string{"sh", "-c", script, "--port", want}, health: []string{script}}
-		if got := p.setting(s, "port"); got != want {
+		s := &service{argv: []string{"sh", "-c", script, "--port", want}, healthCommand: []string{script}}
+		if got := p.serviceSetting(s, "port"); got != want {
 			t.Errorf("port %q, want %s", got, want)
 		}
 		if port, path := p.healthURL(s); port != 0 && !strings.HasPrefix(path, "/") {

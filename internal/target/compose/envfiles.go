@@ -26,7 +26,7 @@ func (p *project) envFallback(path string, required bool) (other string, ok bool
 			return "", true
 		}
 		if _, err := readFile(resolvePath(p.dir, other), maxFileBytes); err != nil {
-			p.failField("env_fallback", "paths are relative to the scenario's directory", "%v", err)
+			p.addFieldError("env_fallback", "paths are relative to the scenario's directory", "%v", err)
 			return "", true
 		}
 		return resolvePath(p.dir, other), true
@@ -37,9 +37,9 @@ func (p *project) envFallback(path string, required bool) (other string, ok bool
 	}
 	entry := p.portablePath(path)
 	if example == "" {
-		p.note("%s is missing, so services start without its variables until you create it.", entry)
+		p.addNote("%s is missing, so services start without its variables until you create it.", entry)
 	} else {
-		p.note("%s is missing, so %s is read until you create it.", entry, p.portablePath(example))
+		p.addNote("%s is missing, so %s is read until you create it.", entry, p.portablePath(example))
 		entry += "=" + p.portablePath(example)
 	}
 	p.spec.EnvFallback = append(p.spec.EnvFallback, entry)
@@ -73,9 +73,9 @@ func (p *project) resolveEnvironment() (err error) {
 				files[i].Path = other
 			case ok:
 				files[i].Required = false
-				p.ignore(name, "env_file", "create it", "the missing env file "+p.portablePath(f.Path))
+				p.ignoreSetting(name, "env_file", "create it", "the missing env file "+p.portablePath(f.Path))
 			case bool(f.Required) && p.isMissing(f.Path):
-				p.fail(name, "env_file", "create it, or list it in target.env_fallback",
+				p.addError(name, "env_file", "create it, or list it in target.env_fallback",
 					"service %s: env file %s not found", name, p.portablePath(f.Path))
 				return nil
 			}

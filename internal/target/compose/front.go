@@ -33,10 +33,10 @@ var (
 
 // findHTTPEntryPoint returns the service that is most likely the project's HTTP entry point, or nil. sets holds the
 // replica sets of the project's stores.
-func (p *project) findFront(sets [][]*service) *Front {
+func (p *project) findHTTPEntryPoint(sets [][]*service) *Front {
 	stateful := slices.Concat(sets...)
 	others := slices.DeleteFunc(slices.Clone(p.services), func(s *service) bool {
-		return s.job || s.idles() || slices.Contains(stateful, s) || p.runsTests(s)
+		return s.isJob || s.isIdleContainer() || slices.Contains(stateful, s) || p.isTestRunner(s)
 	})
 	hasApplication := slices.ContainsFunc(others, func(s *service) bool { return !s.nameHasWord(proxyWords) })
 	var best *service
@@ -46,12 +46,12 @@ func (p *project) findFront(sets [][]*service) *Front {
 		if s.nameHasWord(proxyWords) && sets != nil && !hasApplication {
 			continue
 		}
-		if score := p.frontScore(s, stateful); score > highest {
+		if score := p.entryPointScore(s, stateful); score > highest {
 			best = s
 			highest = score
 		}
 	}
-	if best == nil && sets != nil && sets[0][0].store().protocol == "http" {
+	if best == nil && sets != nil && sets[0][0].detectStore().protocol == "http" {
 		best = sets[0][0]
 	}
 	if best == nil {
@@ -61,14 +61,14 @@ func (p *project) findFront(sets [][]*service) *Front {
 	if port, path := p.healthURL(best); port == f.Port {
 		f.Path = path
 		// The path may be unusable if the health check sends credentials.
-		f.Guessed = findLast(`(?i) (-u|--user|-H|--header)\b`, strings.Join(best.health, " ")) != ""
+		f.Guessed = findLastMatch(`(?i) (-u|--user|-H|--header)\b`, strings.Join(best.healthCommand, " ")) != ""
 	}
 	return f
 }
 
 // entryPointScore rates how likely a service is to be the HTTP entry point. It returns 0 for a service that cannot be
 // the entry point.
-func (p *project) frontScore(s *service, stateful []*service) int {
+func (p *project) entryPointScore(s *service, stateful []*service) int {
 	routesByDocker := strings.Contains(strings.Join(s.container.Ignored, " "), "docker.sock") &&
 		s.nameHasWord(proxyWords)
 	if p.httpPort(s) == 0 || s.nameHasWord(supportToolWords) || routesByDocker ||
@@ -100,7 +100,7 @@ func (p *project) frontScore(s *service, stateful []*service) int {
 
 // nameHasWord reports whether the name of the service or of its image contains one of the words.
 func (s *service) nameHasWord(words []string) bool {
-	return hasWord(words, s.Name) || (!s.imageUnnamed && hasWord(words, path.Base(s.repository())))
+	return containsAnyWord(words, s.Name) || (!s.imageUnnamed && containsAnyWord(words, path.Base(s.repository())))
 }
 
 // httpPort returns the port on which a service most likely serves plain HTTP, or 0 if there is none.
@@ -129,9 +129,9 @@ func (p *project) httpPort(s *service) int {
 // healthURL returns the port and the path of the HTTP request that a service's health check sends to the service
 // itself. The port is 0 if there is no such request.
 func (p *project) healthURL(s *service) (port int, path string) {
-	check := p.expandScript(s, strings.Join(s.health, " "))
+	check := p.expandScript(s, strings.Join(s.healthCommand, " "))
 	scheme := `http://`
-	if hasWord([]string{"curl", "wget"}, check) {
+	if containsAnyWord([]string{"curl", "wget"}, check) {
 		scheme = `(?:http://|[ '"])`
 	}
 	hosts := `(?:localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1\]|` + regexp.QuoteMeta(s.Name) + `)`

@@ -31,13 +31,13 @@ func (s *service) mergeHealthCheck() {
 	if own.Disable || len(test) < 2 || test[0] == "NONE" {
 		return
 	}
-	s.health = slices.Clone(test[1:])
+	s.healthCommand = slices.Clone(test[1:])
 	if test[0] == "CMD-SHELL" {
 		shell := s.image.Config.Shell
 		if len(shell) == 0 {
 			shell = []string{"/bin/sh", "-c"}
 		}
-		s.health = slices.Concat(shell, test[1:])
+		s.healthCommand = slices.Concat(shell, test[1:])
 	}
 	s.healthTimeout = mergeDuration(own.Timeout, inherited.Timeout, defaultHealthTimeout)
 	s.healthSchedule = plan.HealthSchedule{
@@ -64,5 +64,5 @@ func (p *project) healthProbe(s *service) plan.Question {
 	schedule.Awaited = slices.ContainsFunc(p.services, func(other *service) bool {
 		return other.DependsOn[s.Name].Condition == types.ServiceConditionHealthy
 	})
-	return plan.Question{Command: s.health, Timeout: s.healthTimeout, Health: &schedule}
+	return plan.Question{Command: s.healthCommand, Timeout: s.healthTimeout, Health: &schedule}
 }

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/target/compose/image/imagetest"
 )
 
-func TestHealthSchedulesAreMergedAsInDocker(t *testing.T) {
+func TestServiceAndImageHealthChecksAreMergedAsInDocker(t *testing.T) {
 	const s = time.Second
 	// Build the archive by hand, because imagetest cannot write StartInterval.
 	config := fmt.Appendf(nil, `{"os": "linux", "architecture": %q, "rootfs": {"type": "layers"},

@@ -44,7 +44,7 @@ func (p *project) warnIgnored(services []*service) {
 			continue
 		}
 		for _, path := range ignoredPaths(tree, "") {
-			key := wildcardNetwork(path)
+			key := withWildcardNetworkName(path)
 			if !slices.Contains(harmlessKeys, key) {
 				p.recordIgnored(s.Name, path, path)
 			}
@@ -58,7 +58,7 @@ func (p *project) warnIgnored(services []*service) {
 		}
 	}
 	for _, key := range keys {
-		p.warn(users[key][0], first[key], ignoredKeyHints[key], "%s is ignored (%s)",
+		p.addWarning(users[key][0], first[key], ignoredKeyHints[key], "%s is ignored (%s)",
 			strings.TrimPrefix(key, "networks.*."), strings.Join(users[key], ", "))
 	}
 	networks := map[string]bool{}
@@ -89,8 +89,8 @@ func (p *project) warnIgnored(services []*service) {
 
 // ignoreSetting warns that a setting at a key of a service has no effect, and records that. The parameter what
 // describes the setting.
-func (p *project) ignore(service, key, hint, what string) {
-	p.warn(service, key, hint, "%s is ignored (%s)", what, service)
+func (p *project) ignoreSetting(service, key, hint, what string) {
+	p.addWarning(service, key, hint, "%s is ignored (%s)", what, service)
 	p.recordIgnored(service, key, what)
 }
 
@@ -107,10 +107,10 @@ func ignoredPaths(tree map[string]any, prefix string) (paths []string) {
 		path := prefix + name
 		below, isMap := tree[name].(map[string]any)
 		switch {
-		case slices.Contains(supportedKeys, wildcardNetwork(path)), tree[name] == nil, isMap && len(below) == 0:
+		case slices.Contains(supportedKeys, withWildcardNetworkName(path)), tree[name] == nil, isMap && len(below) == 0:
 		case path == "deploy.mode" && tree[name] == "replicated":
 		case slices.ContainsFunc(supportedKeys,
-			func(h string) bool { return strings.HasPrefix(h, wildcardNetwork(path)+".") }):
+			func(h string) bool { return strings.HasPrefix(h, withWildcardNetworkName(path)+".") }):
 			paths = append(paths, ignoredPaths(below, path+".")...)
 		default:
 			paths = append(paths, path)
@@ -119,8 +119,8 @@ func ignoredPaths(tree map[string]any, prefix string) (paths []string) {
 	return paths
 }
 
-// wildcardNetwork replaces the network name in a key path with *.
-func wildcardNetwork(path string) string {
+// withWildcardNetworkName replaces the network name in a key path with *.
+func withWildcardNetworkName(path string) string {
 	parts := strings.Split(path, ".")
 	if parts[0] == "networks" && len(parts) > 1 {
 		parts[1] = "*"

@@ -28,12 +28,12 @@ func (p *project) findImages(services []*service) {
 				err = nil
 			}
 		}
-		if guess, entry := p.pinnedEntry(all, s); err != nil && p.isDraft && entry != "" {
+		if guess, entry := p.guessPinnedImage(all, s); err != nil && p.isDraft && entry != "" {
 			img = guess
 			err = nil
 			if !slices.Contains(p.spec.Images, entry) {
 				p.spec.Images = append(p.spec.Images, entry)
-				p.note("%s runs the image %s: the archive has no digest to verify.",
+				p.addNote("%s runs the image %s: the archive has no digest to verify.",
 					s.Name, append(guess.Names, img.ID)[0])
 			}
 		}
@@ -44,19 +44,19 @@ func (p *project) findImages(services []*service) {
 				first = err
 			}
 		} else if err != nil {
-			p.fail(s.Name, "image", "", "service %s: %v", s.Name, err)
+			p.addError(s.Name, "image", "", "service %s: %v", s.Name, err)
 		} else if !exact && slices.Contains(img.Names, s.Image) {
-			p.warn(s.Name, "image", "the image is matched by its name in target.images",
+			p.addWarning(s.Name, "image", "the image is matched by its name in target.images",
 				"%s has no digest to verify", p.portablePath(img.Source))
 		} else if !exact {
-			p.warn(s.Name, "image", "the image is matched by its tag", "%s records no digests",
+			p.addWarning(s.Name, "image", "the image is matched by its tag", "%s records no digests",
 				p.portablePath(img.Source))
 		}
 	}
 	if missing == nil || p.errors != nil {
 		return
 	}
-	p.supplyCmds = p.supplyCommands(services, missing)
+	p.imageFetchCmds = p.imageFetchCommands(services, missing)
 	if p.isDraft {
 		return
 	}
@@ -80,16 +80,16 @@ func (p *project) findImages(services []*service) {
 			msg += "; " + path + " does not exist"
 		}
 	}
-	hint := "run: " + strings.Join(p.supplyCmds, " && ")
+	hint := "run: " + strings.Join(p.imageFetchCmds, " && ")
 	if len(p.spec.Images) == 0 {
 		hint += "; then write images: [" + DefaultArchive + "]"
 	}
-	if _, entry := p.pinnedEntry(all, missing[0]); entry != "" {
+	if _, entry := p.guessPinnedImage(all, missing[0]); entry != "" {
 		hint = fmt.Sprintf("the archive records no digests; if it has this image, add %q to target.images", entry)
 	} else if strings.Contains(missing[0].Image, "@") {
 		hint += fmt.Sprintf("; for an archive without digests, add %q to target.images", missing[0].Image+"=PATH")
 	}
-	p.fail(missing[0].Name, key, hint, "service %s: %s", missing[0].Name, msg)
+	p.addError(missing[0].Name, key, hint, "service %s: %s", missing[0].Name, msg)
 }
 
 // listImages returns the images of all archives. It skips a missing archive, because the error for the missing images
@@ -97,7 +97,7 @@ func (p *project) findImages(services []*service) {
 func (p *project) listImages() (all []image.Image) {
 	cache, err := image.DefaultCache()
 	if err != nil {
-		p.failField("images", "", "%v", err)
+		p.addFieldError("images", "", "%v", err)
 	}
 	for _, entry := range p.spec.Images {
 		name, path := SplitEntry(entry)
@@ -106,10 +106,10 @@ func (p *project) listImages() (all []image.Image) {
 		}
 		images, err := cache.List(resolvePath(p.dir, path))
 		if err != nil {
-			p.failField("images", "", "%s: %v", path, err)
+			p.addFieldError("images", "", "%s: %v", path, err)
 		}
 		if err == nil && strings.Contains(name, "@") {
-			all = append(all, p.withPinned(images, name, path)...)
+			all = append(all, p.appendPinnedImage(images, name, path)...)
 			continue
 		}
 		for _, i := range images {
@@ -137,7 +137,7 @@ func SplitEntry(entry string) (name, path string) {
 
 // imageFetchCommands returns the shell commands that pull or build the missing images and save them to an archive.
 // Paths in the commands are relative to the working directory.
-func (p *project) supplyCommands(services, missing []*service) (commands []string) {
+func (p *project) imageFetchCommands(services, missing []*service) (commands []string) {
 	var build, names []string
 	for _, s := range missing {
 		pull := fmt.Sprintf("docker pull --platform %s %s", image.Platform, shellQuote(s.Image))

@@ -16,8 +16,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// mounts returns a service's volumes, bind mounts, tmpfs mounts, secrets and configs, with parent directories first.
-func (p *project) mounts(s *service) []plan.Mount {
+// resolveMounts returns a service's volumes, bind mounts, tmpfs mounts, secrets and configs, with parent directories first.
+func (p *project) resolveMounts(s *service) []plan.Mount {
 	at := map[string]plan.Mount{}
 	add := func(m plan.Mount) {
 		m.Target = path.Clean("/" + m.Target)
@@ -30,7 +30,7 @@ func (p *project) mounts(s *service) []plan.Mount {
 		name, mode, _ := strings.Cut(from, ":")
 		i := slices.IndexFunc(p.services, func(o *service) bool { return o.Name == name })
 		if i < 0 {
-			p.fail(s.Name, "volumes_from", "", "service %s: %s is not a service of this file", s.Name, from)
+			p.addError(s.Name, "volumes_from", "", "service %s: %s is not a service of this file", s.Name, from)
 			continue
 		}
 		// volumes_from implies depends_on, so the other service's mounts are already resolved.
@@ -52,7 +52,7 @@ func (p *project) mounts(s *service) []plan.Mount {
 		for option := range strings.SplitSeq(options, ",") {
 			var size types.UnitBytes
 			if text, ok := strings.CutPrefix(option, "size="); ok && size.DecodeMapstructure(text) != nil {
-				p.fail(s.Name, "tmpfs", "write size=64m", "service %s: %q is not a size", s.Name, text)
+				p.addError(s.Name, "tmpfs", "write size=64m", "service %s: %q is not a size", s.Name, text)
 			}
 			m.Bytes = max(m.Bytes, int64(size))
 		}
@@ -71,7 +71,7 @@ func (p *project) mounts(s *service) []plan.Mount {
 		add(anonymousVolume(s.Name, target))
 	}
 	if _, ok := at["/"]; ok {
-		p.fail(s.Name, "volumes", "", "service %s: a mount cannot replace /", s.Name)
+		p.addError(s.Name, "volumes", "", "service %s: a mount cannot replace /", s.Name)
 	}
 	return slices.SortedFunc(maps.Values(at), func(a, b plan.Mount) int { return strings.Compare(a.Target, b.Target) })
 }
@@ -94,7 +94,7 @@ func (p *project) volumeMount(s *service, key string, v types.ServiceVolumeConfi
 				m.Subpath = path.Clean(v.Volume.Subpath)
 			}
 			if m.Subpath != "" && !filepath.IsLocal(m.Subpath) {
-				p.fail(s.Name, key, "use a relative path", "service %s: subpath %s leaves its volume",
+				p.addError(s.Name, key, "use a relative path", "service %s: subpath %s leaves its volume",
 					s.Name, m.Subpath)
 			}
 		}
@@ -107,7 +107,7 @@ func (p *project) volumeMount(s *service, key string, v types.ServiceVolumeConfi
 		top, _, _ := strings.Cut(strings.TrimPrefix(path.Clean(v.Source), "/"), "/")
 		special := (err == nil && !st.IsDir() && !st.Mode().IsRegular()) || strings.HasSuffix(v.Source, ".sock")
 		if special || (slices.Contains([]string{"", "proc", "sys", "dev", "run"}, top) && !p.isProjectPath(v.Source)) {
-			p.ignore(s.Name, key, "a node gets no socket, device or kernel interface of this host",
+			p.ignoreSetting(s.Name, key, "a node gets no socket, device or kernel interface of this host",
 				"the bind mount of "+v.Source)
 			return m, false
 		}
@@ -115,13 +115,13 @@ func (p *project) volumeMount(s *service, key string, v types.ServiceVolumeConfi
 		m.Source = p.portablePath(v.Source)
 		created := os.IsNotExist(err) && v.Bind != nil && bool(v.Bind.CreateHostPath)
 		if created && v.ReadOnly {
-			p.warn(s.Name, key, "as in Docker, it starts as an empty directory", "%s does not exist (%s)",
+			p.addWarning(s.Name, key, "as in Docker, it starts as an empty directory", "%s does not exist (%s)",
 				m.Source, s.Name)
 		} else if err != nil && v.ReadOnly {
-			p.fail(s.Name, key, "", "service %s: bind mount: %v", s.Name, err)
+			p.addError(s.Name, key, "", "service %s: bind mount: %v", s.Name, err)
 		}
 	default:
-		p.fail(s.Name, key, "use a volume or a bind mount",
+		p.addError(s.Name, key, "use a volume or a bind mount",
 			"service %s: %s mounts are not supported", s.Name, v.Type)
 	}
 	return m, true
@@ -141,13 +141,13 @@ func (p *project) fileMount(
 	}
 	switch {
 	case bool(f.External):
-		p.fail(s.Name, key, "give it a file", "service %s: %s is external, and there is no daemon", s.Name, ref.Source)
+		p.addError(s.Name, key, "give it a file", "service %s: %s is external, and there is no daemon", s.Name, ref.Source)
 	case f.File != "":
 		m.Source = p.portablePath(f.File)
 		if st, err := os.Stat(f.File); err != nil {
-			p.fail(s.Name, key, "", "service %s: %s: %v", s.Name, ref.Source, err)
+			p.addError(s.Name, key, "", "service %s: %s: %v", s.Name, ref.Source, err)
 		} else if !st.Mode().IsRegular() || st.Size() > maxFileBytes {
-			p.fail(s.Name, key, "use a bind mount", "service %s: %s is not a file of at most %s",
+			p.addError(s.Name, key, "use a bind mount", "service %s: %s is not a file of at most %s",
 				s.Name, m.Source, quantity.Size(maxFileBytes))
 		}
 	default:
@@ -168,7 +168,7 @@ func (p *project) markSharedVolumes() {
 	}
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		_, named := p.Volumes[name]
-		if len(users[name]) == 1 && (!named || users[name][0].count == 1) {
+		if len(users[name]) == 1 && (!named || users[name][0].nodeCount == 1) {
 			continue
 		}
 		var names []string
@@ -180,7 +180,7 @@ func (p *project) markSharedVolumes() {
 				}
 			}
 		}
-		p.warn(names[0], "volumes", "disk faults and power loss reach it only if one replica is its only writer",
+		p.addWarning(names[0], "volumes", "disk faults and power loss reach it only if one replica is its only writer",
 			"volume %s is shared by the nodes of %s", name, strings.Join(names, ", "))
 	}
 }

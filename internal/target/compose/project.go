@@ -53,7 +53,7 @@ type project struct {
 	dir, displayDir  string       // the scenario's directory, as an absolute path and as the user wrote it
 	projectDir       string       // absolute path of the first compose file's directory
 	services         []*service   // the services that have nodes, in start order
-	supplyCmds       []string     // commands that produce the missing images
+	imageFetchCmds   []string     // commands that produce the missing images
 	files            []sourceFile // the parsed compose files, used to find the positions of problems
 	errors, warnings []Problem
 	ignored          map[string][]string // ignored settings by service name; see [plan.Container.Ignored]
@@ -71,7 +71,7 @@ func (p *project) load(dir string) bool {
 	p.displayDir = dir
 	p.ignored = map[string][]string{}
 	if p.dir, err = filepath.Abs(dir); err != nil {
-		p.failField("file", "", "%v", err)
+		p.addFieldError("file", "", "%v", err)
 		return false
 	}
 	var paths []string
@@ -80,13 +80,13 @@ func (p *project) load(dir string) bool {
 		p.parseSource(resolvePath(dir, name))
 	}
 	if len(paths) == 0 {
-		p.failField("file", "write file: ./compose.yaml", "target compose has no file")
+		p.addFieldError("file", "write file: ./compose.yaml", "target compose has no file")
 	}
 	if p.errors != nil {
 		return false
 	}
 	if err := checkDotEnv(filepath.Dir(p.files[0].name)); err != nil {
-		p.failField("file", "", "%v", err)
+		p.addFieldError("file", "", "%v", err)
 		return false
 	}
 	var env []string
@@ -106,7 +106,7 @@ func (p *project) load(dir string) bool {
 			return
 		}
 		registerVariables(options.Environment)
-		if excess := p.checkBounds(options.Environment); excess != nil {
+		if excess := p.checkSizeLimits(options.Environment); excess != nil {
 			p.errors = append(p.errors, *excess)
 			return
 		}
@@ -118,13 +118,13 @@ func (p *project) load(dir string) bool {
 	var unset []string
 	for _, text := range logged {
 		if strings.Contains(text, "variable is not set") {
-			unset = append(unset, findLast(`"(\w+)"`, text))
+			unset = append(unset, findLastMatch(`"(\w+)"`, text))
 			p.warnings = append(p.warnings,
 				Problem{Msg: strings.TrimSuffix(text, "."), Hint: "set it in .env or target.env"})
 		}
 	}
 	if err != nil {
-		p.failLoad(err, unset)
+		p.addLoadError(err, unset)
 	}
 	if p.errors != nil {
 		return false
@@ -154,12 +154,12 @@ func readFile(name string, limit int64) ([]byte, error) {
 func (p *project) parseSource(name string) {
 	text, err := readFile(name, maxFileBytes)
 	if err != nil {
-		p.failField("file", "paths are relative to the scenario's directory", "%v", err)
+		p.addFieldError("file", "paths are relative to the scenario's directory", "%v", err)
 		return
 	}
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
-		problem := syntaxError(name, err.Error())
+		problem := newSyntaxProblem(name, err.Error())
 		problem.Msg += whitespaceHint(string(text), problem.Line)
 		p.errors = append(p.errors, problem)
 		return
@@ -171,8 +171,8 @@ func (p *project) parseSource(name string) {
 	p.files = append(p.files, sourceFile{name, root})
 }
 
-// syntaxError converts an error message of the YAML library to a Problem, extracting the position from the message.
-func syntaxError(file, msg string) Problem {
+// newSyntaxProblem converts an error message of the YAML library to a Problem, extracting the position from the message.
+func newSyntaxProblem(file, msg string) Problem {
 	e := Problem{File: file, Line: 1, Col: 1, Msg: msg}
 	if m := regexp.MustCompile(`.*line (\d+)(?:, column (\d+))?: (.*)`).FindStringSubmatch(msg); m != nil {
 		line, _ := strconv.Atoi(m[1]) // The submatches are digits or empty, and an empty one yields 0.
@@ -203,9 +203,9 @@ func whitespaceHint(text string, line int) string {
 	return ""
 }
 
-// failLoad records an error of compose-go. Such errors have no position, so failLoad infers one from the key path or
+// addLoadError records an error of compose-go. Such errors have no position, so failLoad infers one from the key path or
 // the service that the message names. unset lists the variables without a value.
-func (p *project) failLoad(err error, unset []string) {
+func (p *project) addLoadError(err error, unset []string) {
 	msg := strings.ReplaceAll(err.Error(), p.dir+string(filepath.Separator), "")
 	msg = regexp.MustCompile(`^validating \S+: +`).ReplaceAllString(msg, "")
 	if key, ok := strings.CutSuffix(msg, " false schema"); ok {
@@ -290,13 +290,13 @@ func lookupChild(n *yaml.Node, name string, depth int) (key, value *yaml.Node) {
 	return key, value
 }
 
-// fail records an error at a key of a service.
-func (p *project) fail(service, key, hint, format string, a ...any) {
+// addError records an error at a key of a service.
+func (p *project) addError(service, key, hint, format string, a ...any) {
 	p.errors = append(p.errors, p.serviceProblem(service, key, hint, fmt.Sprintf(format, a...)))
 }
 
-// warn records a warning at a key of a service.
-func (p *project) warn(service, key, hint, format string, a ...any) {
+// addWarning records a warning at a key of a service.
+func (p *project) addWarning(service, key, hint, format string, a ...any) {
 	p.warnings = append(p.warnings, p.serviceProblem(service, key, hint, fmt.Sprintf(format, a...)))
 }
 
@@ -304,8 +304,8 @@ func (p *project) serviceProblem(service, key, hint, msg string) Problem {
 	return p.problemAt(append([]string{"services", service}, strings.Split(key, ".")...), hint, msg)
 }
 
-// failField records an error at a field of the scenario's target.
-func (p *project) failField(field, hint, format string, a ...any) {
+// addFieldError records an error at a field of the scenario's target.
+func (p *project) addFieldError(field, hint, format string, a ...any) {
 	p.errors = append(p.errors, Problem{Field: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
 }
 

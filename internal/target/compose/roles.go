@@ -19,35 +19,35 @@ var (
 		seed seeder creator job`)
 )
 
-// findJobs marks the services that run once and exit.
-func findJobs(services []*service) {
+// markJobs marks the services that run once and exit.
+func markJobs(services []*service) {
 	for _, s := range services {
 		awaited := slices.ContainsFunc(services, func(o *service) bool { return awaitsCompletion(o, s.Name) })
 		longRunning := s.container.Restart == "always" || len(s.Ports)+len(s.Expose) > 0 ||
-			(s.HealthCheck != nil && s.health != nil) || s.idles()
+			(s.HealthCheck != nil && s.healthCommand != nil) || s.isIdleContainer()
 		// A service named seed or init may also be a cluster's first member, which other services depend on.
 		needed := slices.ContainsFunc(services, func(o *service) bool { _, ok := o.DependsOn[s.Name]; return ok })
-		s.job = awaited || (!longRunning && !needed && len(s.DependsOn) > 0 && hasWord(jobWords, s.Name))
+		s.isJob = awaited || (!longRunning && !needed && len(s.DependsOn) > 0 && containsAnyWord(jobWords, s.Name))
 	}
 }
 
 // guessReplicas returns the services that clients most likely connect to. These are the largest family of services (see
 // [service.relatedServices]) that uses the port, excluding proxies, exporters and jobs. port is 0 if it is unknown.
 func guessReplicas(services []*service, port int) []*service {
-	rest := slices.DeleteFunc(slices.Clone(services), func(s *service) bool { return s.job })
+	rest := slices.DeleteFunc(slices.Clone(services), func(s *service) bool { return s.isJob })
 	inFamily := func(test func(*service) bool) func(*service) bool {
-		return func(s *service) bool { return slices.ContainsFunc(s.family(rest), test) }
+		return func(s *service) bool { return slices.ContainsFunc(s.relatedServices(rest), test) }
 	}
-	rest = filterOrAll(rest, inFamily(func(s *service) bool { return s.exposes(port) || s.mentions(port) }))
+	rest = filterOrAll(rest, inFamily(func(s *service) bool { return s.exposesPort(port) || s.mentionsPort(port) }))
 	rest = filterOrAll(rest, func(s *service) bool {
-		return !s.idles() && !hasWord(auxiliaryWords, s.Name, path.Base(s.repository()), s.program())
+		return !s.isIdleContainer() && !containsAnyWord(auxiliaryWords, s.Name, path.Base(s.repository()), s.program())
 	})
-	rest = filterOrAll(rest, inFamily(func(s *service) bool { return s.exposes(port) }))
+	rest = filterOrAll(rest, inFamily(func(s *service) bool { return s.exposesPort(port) }))
 	rest = filterOrAll(rest, inFamily(func(s *service) bool { return len(s.container.Mounts) > 0 }))
 	var best []*service
 	// Among families of equal size the last one wins, which picks Kafka over the ZooKeeper that it depends on.
 	for _, s := range rest {
-		if family := s.family(rest); countNodes(family) >= countNodes(best) {
+		if family := s.relatedServices(rest); countNodes(family) >= countNodes(best) {
 			best = family
 		}
 	}
@@ -77,21 +77,21 @@ func filterOrAll(all []*service, test func(*service) bool) []*service {
 
 func countNodes(services []*service) (n int) {
 	for _, s := range services {
-		n += s.count
+		n += s.nodeCount
 	}
 	return n
 }
 
 // containsAnyWord reports whether any of the texts contains one of the lower-case words as a whole word, in any case.
-func hasWord(words []string, texts ...string) bool {
+func containsAnyWord(words []string, texts ...string) bool {
 	text := strings.ToLower(strings.Join(texts, " "))
 	parts := strings.FieldsFunc(text, func(r rune) bool { return r < 'a' || r > 'z' })
 	return slices.ContainsFunc(parts, func(w string) bool { return slices.Contains(words, w) })
 }
 
-// family returns the services among all that are related to s: those with the same image in any version, and those
+// relatedServices returns the services among all that are related to s: those with the same image in any version, and those
 // whose name differs only in a trailing number.
-func (s *service) family(all []*service) []*service {
+func (s *service) relatedServices(all []*service) []*service {
 	stem := func(s *service) string { return strings.TrimRight(s.Name, "0123456789") }
 	return slices.DeleteFunc(slices.Clone(all), func(o *service) bool {
 		return o.repository() != s.repository() && stem(o) != stem(s) && (o.image.ID != s.image.ID || s.image.ID == "")
@@ -123,8 +123,8 @@ func (s *service) program() string {
 	return strings.Join(words, " ")
 }
 
-// idles reports whether the service's command does nothing but keep the container alive, as in a toolbox container.
-func (s *service) idles() bool {
+// isIdleContainer reports whether the service's command does nothing but keep the container alive, as in a toolbox container.
+func (s *service) isIdleContainer() bool {
 	command := strings.TrimSpace(strings.Join(s.argv, " "))
 	return strings.HasSuffix(command, "sleep infinity") || strings.HasSuffix(command, "tail -f /dev/null")
 }
@@ -150,16 +150,16 @@ func (s *service) clientPort(defaultPort int) int {
 	if len(s.Ports) > 0 { // Published ports override the image's ports.
 		ports = ports[:min(len(ports), len(s.Ports))]
 	}
-	if slices.Contains(ports, defaultPort) || (s.mentions(defaultPort) && len(s.Ports) == 0) {
+	if slices.Contains(ports, defaultPort) || (s.mentionsPort(defaultPort) && len(s.Ports) == 0) {
 		return defaultPort
 	}
 	return cmp.Or(ports...)
 }
 
-func (s *service) exposes(port int) bool { return slices.Contains(s.ports(), port) }
+func (s *service) exposesPort(port int) bool { return slices.Contains(s.ports(), port) }
 
-// mentions reports whether the port occurs in the service's command, environment or health check.
-func (s *service) mentions(port int) bool {
-	text := strings.Join(slices.Concat(s.argv, s.health, slices.Collect(maps.Values(s.env))), " ")
+// mentionsPort reports whether the port occurs in the service's command, environment or health check.
+func (s *service) mentionsPort(port int) bool {
+	text := strings.Join(slices.Concat(s.argv, s.healthCommand, slices.Collect(maps.Values(s.env))), " ")
 	return port != 0 && regexp.MustCompile(`\b`+strconv.Itoa(port)+`\b`).MatchString(text)
 }

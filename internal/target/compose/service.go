@@ -22,33 +22,33 @@ import (
 type service struct {
 	types.ServiceConfig
 	group        string // name of the service's node group
-	count        int
+	nodeCount    int
 	imageUnnamed bool // the compose file names no image, so Image is the name that a build would give it
 	image        image.Image
 
-	argv         []string
-	env          map[string]string
-	container    plan.Container
-	job, replica bool
-	port         int // the client port; set only for a replica
+	argv             []string
+	env              map[string]string
+	container        plan.Container
+	isJob, isReplica bool
+	port             int // the client port; set only for a replica
 
-	health         []string // command of the health check; nil if there is none
+	healthCommand  []string // command of the health check; nil if there is none
 	healthTimeout  time.Duration
 	healthSchedule plan.HealthSchedule
 }
 
 // newService returns a service with its group name and image name set. The image itself is looked up later.
 func (p *project) newService(config types.ServiceConfig) *service {
-	s := &service{ServiceConfig: config, count: config.GetScale(), group: groupName(config.Name)}
+	s := &service{ServiceConfig: config, nodeCount: config.GetScale(), group: groupName(config.Name)}
 	s.imageUnnamed = s.Image == ""
 	if s.imageUnnamed {
 		s.Image = strings.ToLower(p.Name + "-" + s.Name)
 	}
 	if i := slices.IndexFunc(p.services, func(o *service) bool { return o.group == s.group }); i >= 0 {
-		p.fail(s.Name, "", "rename one", "services %s and %s both get the node name %s",
+		p.addError(s.Name, "", "rename one", "services %s and %s both get the node name %s",
 			p.services[i].Name, s.Name, s.group)
 	} else if s.group != s.Name {
-		p.warn(s.Name, "", "both names resolve", "service %s is called %s in selectors and output", s.Name, s.group)
+		p.addWarning(s.Name, "", "both names resolve", "service %s is called %s in selectors and output", s.Name, s.group)
 	}
 	return s
 }
@@ -79,7 +79,7 @@ func (p *project) mergeWithImage(s *service) {
 	}
 	s.argv = slices.Concat(entrypoint, command)
 	if len(s.argv) == 0 && !p.isDraft {
-		p.fail(s.Name, "command", "set command", "neither service %s nor its image has a command", s.Name)
+		p.addError(s.Name, "command", "set command", "neither service %s nor its image has a command", s.Name)
 	}
 	s.env = map[string]string{"PATH": cluster.SearchPath}
 	for _, entry := range config.Env {
@@ -97,19 +97,19 @@ func (p *project) mergeWithImage(s *service) {
 		Service: s.Name, Image: s.Image, ImageID: s.image.ID, Archive: p.portablePath(s.image.Source),
 		User: cmp.Or(s.User, config.User), GroupAdd: s.GroupAdd,
 		Dir:      path.Clean("/" + cmp.Or(s.WorkingDir, config.WorkingDir)),
-		Hostname: s.Hostname, Aliases: p.aliases(s), Mounts: p.mounts(s),
+		Hostname: s.Hostname, Aliases: p.aliases(s), Mounts: p.resolveMounts(s),
 		ReadOnly: s.ReadOnly, ShmBytes: int64(s.ShmSize),
 		StopSignal: cmp.Or(s.StopSignal, config.StopSignal),
 	}
-	if _, ok := signalOf(s.container.StopSignal); !ok {
-		p.fail(s.Name, "stop_signal", "write SIGTERM", "service %s: unknown signal %q", s.Name, s.container.StopSignal)
+	if _, ok := parseSignal(s.container.StopSignal); !ok {
+		p.addError(s.Name, "stop_signal", "write SIGTERM", "service %s: unknown signal %q", s.Name, s.container.StopSignal)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.ExtraHosts)) {
 		for _, text := range s.ExtraHosts[name] {
 			if ip, err := netip.ParseAddr(text); err == nil {
 				s.container.ExtraHosts = append(s.container.ExtraHosts, ip.String()+" "+name)
 			} else {
-				p.ignore(s.Name, "extra_hosts", "nodes cannot reach this host", name+":"+text)
+				p.ignoreSetting(s.Name, "extra_hosts", "nodes cannot reach this host", name+":"+text)
 			}
 		}
 	}
@@ -122,7 +122,7 @@ func (p *project) mergeWithImage(s *service) {
 // service's only node.
 func (p *project) aliases(s *service) []string {
 	names := []string{s.Name, s.ContainerName, s.Hostname}
-	if s.count == 1 && s.ContainerName == "" {
+	if s.nodeCount == 1 && s.ContainerName == "" {
 		names = append(names, p.Name+"-"+s.Name+"-1")
 	}
 	for _, network := range s.Networks {
@@ -139,7 +139,7 @@ func (p *project) aliases(s *service) []string {
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
-		return name == "" || (name == s.group && s.count == 1)
+		return name == "" || (name == s.group && s.nodeCount == 1)
 	})
 }
 
@@ -196,7 +196,7 @@ func (p *project) setRestartPolicy(s *service) {
 		err = strconv.ErrSyntax
 	}
 	if err != nil || c.MaxRestarts < 0 {
-		p.fail(s.Name, "restart", "want no, always, unless-stopped or on-failure[:N]",
+		p.addError(s.Name, "restart", "want no, always, unless-stopped or on-failure[:N]",
 			"service %s: unknown restart policy %q", s.Name, cmp.Or(s.Restart, policy))
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// signalOf parses a signal name such as SIGINT, INT, 2 or SIGRTMIN+3. The empty name yields signal 0, which selects the
+// parseSignal parses a signal name such as SIGINT, INT, 2 or SIGRTMIN+3. The empty name yields signal 0, which selects the
 // default.
-func signalOf(name string) (sig syscall.Signal, ok bool) {
+func parseSignal(name string) (sig syscall.Signal, ok bool) {
 	const rtMin, rtMax = 34, 64
 	name = strings.TrimPrefix(strings.ToUpper(name), "SIG")
 	offset, realTime := strings.CutPrefix(name, "RTMIN+")

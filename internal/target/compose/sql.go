@@ -22,7 +22,7 @@ func (p *project) sqlLogin(protocol string) (login plan.Auth, database string) {
 	get := func(prefixes, name string) (value string) {
 		for _, s := range p.services {
 			for prefix := range strings.FieldsSeq(prefixes) {
-				if s.replica {
+				if s.isReplica {
 					value = cmp.Or(value, p.envValue(s, prefix+name))
 				}
 			}

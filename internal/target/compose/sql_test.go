@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestSQLLogin(t *testing.T) {
+func TestSQLLoginIsReadFromReplicaEnvironment(t *testing.T) {
 	const app = " MYSQL_USER=u MYSQL_PASSWORD=p MYSQL_DATABASE=d"
 	for _, tt := range []struct{ protocol, env, want string }{
 		{"postgres", "POSTGRES_HOST_AUTH_METHOD=trust", "postgres:/"},
@@ -17,7 +17,7 @@ func TestSQLLogin(t *testing.T) {
 		{"mysql", "MYSQL_ROOT_PASSWORD=r MYSQL_ROOT_HOST=localhost" + app, "u:p/d"},
 		{"mysql", "MYSQL_RANDOM_ROOT_PASSWORD=1" + app, "u:p/d"},
 	} {
-		s := &service{replica: true, env: map[string]string{}}
+		s := &service{isReplica: true, env: map[string]string{}}
 		for pair := range strings.FieldsSeq(tt.env) {
 			name, value, _ := strings.Cut(pair, "=")
 			s.env[name] = value

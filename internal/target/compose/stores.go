@@ -50,9 +50,9 @@ var knownStores = []store{
 	{"memcached", 11211, "", ""},
 }
 
-// variantWords lists the words that may accompany a store's name in the name of an image or a service. Any other word,
+// storeNameFillerWords lists the words that may accompany a store's name in the name of an image or a service. Any other word,
 // as in mongo-express, indicates a different program.
-var variantWords = strings.Fields(`server db database cache stack cluster ha repmgr galera xtradb alpine cp oss docker
+var storeNameFillerWords = strings.Fields(`server db database cache stack cluster ha repmgr galera xtradb alpine cp oss docker
 	community enterprise node master primary slave replica standby secondary`)
 
 // storeNamed returns the store that an image, program or service name refers to, or the zero store.
@@ -60,7 +60,7 @@ func storeNamed(name string) store {
 	var words []string
 	for _, w := range strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return r == '-' || r == '_' }) {
 		w = strings.TrimRight(w, "0123456789.")
-		if w != "" && !slices.Contains(variantWords, w) {
+		if w != "" && !slices.Contains(storeNameFillerWords, w) {
 			words = append(words, w)
 		}
 	}
@@ -72,18 +72,18 @@ func storeNamed(name string) store {
 	return store{}
 }
 
-// store returns the store that the service runs, or the zero store. It also inspects the command, because a store's
+// detectStore returns the store that the service runs, or the zero store. It also inspects the command, because a store's
 // image can run the store's client tools too.
-func (s *service) store() store {
+func (s *service) detectStore() store {
 	command := strings.Join(s.argv, " ")
-	server := findLast(`\b((?:redis|valkey|keydb)-server|mongod|mysqld|mariadbd)\b`, command)
-	tool := findLast(`\b(\w+-cli|\w+-benchmark|psql|pgbench|pg_dump|mysqldump|etcdctl|mongosh|mongoimport|mongorestore|`+
-		`kafka-topics)\b`, command) != "" && findLast(`(exec postgres|entrypoint\.sh postgres)\b`, command) == ""
+	server := findLastMatch(`\b((?:redis|valkey|keydb)-server|mongod|mysqld|mariadbd)\b`, command)
+	tool := findLastMatch(`\b(\w+-cli|\w+-benchmark|psql|pgbench|pg_dump|mysqldump|etcdctl|mongosh|mongoimport|mongorestore|`+
+		`kafka-topics)\b`, command) != "" && findLastMatch(`(exec postgres|entrypoint\.sh postgres)\b`, command) == ""
 	sentinel := strings.Contains(command, "-sentinel")
-	if s.job || s.idles() || sentinel || (tool && server == "") || hasWord(auxiliaryWords, s.program()) {
+	if s.isJob || s.isIdleContainer() || sentinel || (tool && server == "") || containsAnyWord(auxiliaryWords, s.program()) {
 		return store{}
 	}
-	if server == "" && hasWord(auxiliaryWords, s.Name) && !hasWord(variantWords, s.Name) && s.program() != "" {
+	if server == "" && containsAnyWord(auxiliaryWords, s.Name) && !containsAnyWord(storeNameFillerWords, s.Name) && s.program() != "" {
 		return store{}
 	}
 	program, _, _ := strings.Cut(s.program(), " ")
@@ -95,23 +95,23 @@ func (s *service) store() store {
 		// The Redis and PostgreSQL images have no subcommands, so any other command is a different program.
 		direct := st.protocol == "redis" || st.protocol == "postgres"
 		own := strings.Join(slices.Concat(s.Entrypoint, s.Command), " ")
-		starts := hasWord(strings.Fields(st.names), own) || findLast(`(\.sh|\.conf|entrypoint)`, own) != ""
+		starts := containsAnyWord(strings.Fields(st.names), own) || findLastMatch(`(\.sh|\.conf|entrypoint)`, own) != ""
 		if direct && program != "" && !starts {
 			return store{}
 		}
 		return st
 	}
 	for _, st := range knownStores { // Recognize any other image by a port that only one store uses.
-		if st.protocol != "http" && cmp.Or(s.ports()...) == st.port && !hasWord(auxiliaryWords, s.Name, image) {
+		if st.protocol != "http" && cmp.Or(s.ports()...) == st.port && !containsAnyWord(auxiliaryWords, s.Name, image) {
 			return st
 		}
 	}
 	return store{}
 }
 
-// findLast returns the first non-empty group of the last match of expr in text. It uses the last match because a later
+// findLastMatch returns the first non-empty group of the last match of expr in text. It uses the last match because a later
 // setting overrides an earlier one.
-func findLast(expr, text string) string {
+func findLastMatch(expr, text string) string {
 	all := regexp.MustCompile(expr).FindAllStringSubmatch(text, -1)
 	if all == nil {
 		return ""
@@ -140,7 +140,7 @@ func (p *project) readMounted(s *service, file string) string {
 func (p *project) settingsText(s *service) string {
 	var files, flags strings.Builder
 	for i, arg := range s.argv {
-		script := i > 0 && findLast(`^(-[a-z]*c)$`, s.argv[i-1]) != ""
+		script := i > 0 && findLastMatch(`^(-[a-z]*c)$`, s.argv[i-1]) != ""
 		if script {
 			arg = p.expandScript(s, arg)
 		} else if (strings.ContainsAny(arg, " ;&|'\"") && !strings.HasPrefix(arg, "--")) || arg == "" {
@@ -149,7 +149,7 @@ func (p *project) settingsText(s *service) string {
 		flags.WriteString(" " + arg)
 	}
 	for _, name := range []string{"REDIS_ARGS", "REDIS_EXTRA_FLAGS", "VALKEY_EXTRA_FLAGS"} {
-		if hasWord([]string{"stack", "bitnami", "bitnamilegacy", "valkey"}, s.repository()) {
+		if containsAnyWord([]string{"stack", "bitnami", "bitnamilegacy", "valkey"}, s.repository()) {
 			flags.WriteString(" " + s.env[name])
 		}
 	}
@@ -175,10 +175,10 @@ func (p *project) expandScript(s *service, script string) string {
 	})
 }
 
-// setting returns the value of a command-line flag or of a line in a configuration file, or "" if it is not set. name
+// serviceSetting returns the value of a command-line flag or of a line in a configuration file, or "" if it is not set. name
 // is a regular expression.
-func (p *project) setting(s *service, name string) string {
-	value := findLast(`(?m)^[ \t]*(?:`+name+`)[ \t=:]+(?:("(?:[^"\\]|\\.)*")|'([^']*)'|(\S+))`, p.settingsText(s))
+func (p *project) serviceSetting(s *service, name string) string {
+	value := findLastMatch(`(?m)^[ \t]*(?:`+name+`)[ \t=:]+(?:("(?:[^"\\]|\\.)*")|'([^']*)'|(\S+))`, p.settingsText(s))
 	if text, err := strconv.Unquote(value); err == nil {
 		return text
 	}
@@ -187,17 +187,17 @@ func (p *project) setting(s *service, name string) string {
 
 // configuredPort returns the port that a store's command, files or variables set, or 0 if they set none.
 func (p *project) configuredPort(s *service) int {
-	st := s.store()
-	text := p.setting(s, "port")
+	st := s.detectStore()
+	text := p.serviceSetting(s, "port")
 	switch {
 	case st.port == 0:
 		return 0
 	case st.protocol == "etcd":
-		text = findLast(`:(\d+)`, cmp.Or(p.setting(s, "listen-client-urls"), s.env["ETCD_LISTEN_CLIENT_URLS"]))
+		text = findLastMatch(`:(\d+)`, cmp.Or(p.serviceSetting(s, "listen-client-urls"), s.env["ETCD_LISTEN_CLIENT_URLS"]))
 	case st.protocol == "postgres":
-		text = cmp.Or(text, findLast(`(?:postgres|\.sh) -p ?(\d+)`, strings.Join(s.argv, " ")))
+		text = cmp.Or(text, findLastMatch(`(?:postgres|\.sh) -p ?(\d+)`, strings.Join(s.argv, " ")))
 	case text == "0":
-		text = p.setting(s, "tls-port")
+		text = p.serviceSetting(s, "tls-port")
 	}
 	for name := range strings.FieldsSeq(st.portVars) {
 		text = cmp.Or(text, s.env[name])
@@ -216,7 +216,7 @@ func parsePort(text string) int {
 
 // redisPassword returns the password that a Redis service requires, or "" if none is known.
 func (p *project) redisPassword(s *service) string {
-	password := p.setting(s, "requirepass")
+	password := p.serviceSetting(s, "requirepass")
 	if !strings.Contains(s.repository(), "bitnami") { // Only Bitnami's images read the variables below.
 		return password
 	}

@@ -105,7 +105,7 @@ func (t *target) Command(n *cluster.Node) cluster.Command {
 	}
 	cmd.Restart = cluster.RestartPolicy(c.Restart)
 	cmd.MaxRestarts = c.MaxRestarts
-	cmd.StopSignal, _ = signalOf(c.StopSignal) // The signal was validated with the scenario.
+	cmd.StopSignal, _ = parseSignal(c.StopSignal) // The signal was validated with the scenario.
 	// A compose file cannot mark a job that no service waits for, so any auxiliary service is allowed to exit.
 	cmd.OneShot = !n.Serves() && cmd.Restart != cluster.RestartAlways
 	return cmd
