@@ -44,7 +44,7 @@ networks:
 	}
 }
 
-func TestMountsThatSeveralNodesWriteAreMarkedShared(t *testing.T) {
+func TestWritableMountsUsedBySeveralNodesAreMarkedShared(t *testing.T) {
 	for _, c := range [][3]string{
 		{"./d:/x", "./d:/y:ro", "bind d  true bind d  true"},
 		{"./d/e/f:/x", "./d:/y", "bind d e/f true bind d  true"},
