@@ -28,11 +28,11 @@ func TestServiceAndImageHealthChecksAreMergedAsInDocker(t *testing.T) {
 		want                   *plan.HealthSchedule
 	}{
 		{
-			"the image's", "{}", "service_healthy",
+			"inherited from the image", "{}", "service_healthy",
 			&plan.HealthSchedule{Interval: 10 * s, StartPeriod: 20 * s, StartInterval: 2 * s, Retries: 7, Awaited: true},
 		},
 		{
-			"field by field", "{interval: 0s, start_interval: 1s, retries: 2}", "service_started",
+			"service overrides individual fields", "{interval: 0s, start_interval: 1s, retries: 2}", "service_started",
 			&plan.HealthSchedule{Interval: 10 * s, StartPeriod: 20 * s, StartInterval: s, Retries: 2},
 		},
 		{"disabled", "{disable: true}", "service_started", nil},
