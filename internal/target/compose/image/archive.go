@@ -20,10 +20,10 @@ import (
 
 // Limits on the structure of an archive.
 const (
-	maxDocumentBytes = 4 << 20 // maximum size of a manifest or configuration
-	maxMembers       = 100_000 // maximum number of files in an archive
-	maxLinks         = 40      // maximum number of symbolic links to follow in one path
-	maxPathBytes     = 4096    // maximum length of a path
+	maxDocumentBytes  = 4 << 20 // maximum size of a manifest or configuration
+	maxArchiveMembers = 100_000 // maximum number of files in an archive
+	maxSymlinkHops    = 40      // maximum number of symbolic links to follow in one path
+	maxPathBytes      = 4096    // maximum length of a path
 )
 
 // An archive gives access to the files of a directory or of a tar file.
@@ -69,7 +69,7 @@ func openArchive(name, tmp string, limit int64, documentsOnly bool) (*archive, e
 			return nil, err
 		}
 		if err = os.Remove(a.file.Name()); err == nil || errors.Is(err, fs.ErrNotExist) {
-			err = a.indexMembers(tar.NewReader(&budgetReader{r: plain, budget: newBudget(limit)}), true, documentsOnly)
+			err = a.indexMembers(tar.NewReader(&budgetReader{r: plain, budget: newByteBudget(limit)}), true, documentsOnly)
 		}
 	} else {
 		err = a.indexMembers(tar.NewReader(f), false, false)
@@ -83,7 +83,7 @@ func openArchive(name, tmp string, limit int64, documentsOnly bool) (*archive, e
 // indexMembers records the position of each member in a.file. If spool is set, it first appends the member to that
 // file.
 func (a *archive) indexMembers(r *tar.Reader, spool, documentsOnly bool) error {
-	for range maxMembers {
+	for range maxArchiveMembers {
 		h, err := r.Next()
 		if err == io.EOF {
 			return nil
@@ -114,7 +114,7 @@ func (a *archive) indexMembers(r *tar.Reader, spool, documentsOnly bool) error {
 			a.members[name] = member{offset: offset, size: h.Size}
 		}
 	}
-	return fmt.Errorf("more than %d files", maxMembers)
+	return fmt.Errorf("more than %d files", maxArchiveMembers)
 }
 
 func (a *archive) Close() error {
@@ -130,7 +130,7 @@ func (a *archive) open(name string) (io.ReadCloser, error) {
 	if a.dir != nil {
 		return openRegular(a.dir, "."+at)
 	}
-	for range maxLinks {
+	for range maxSymlinkHops {
 		m, ok := a.members[at]
 		if !ok {
 			break
@@ -143,8 +143,8 @@ func (a *archive) open(name string) (io.ReadCloser, error) {
 	return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 }
 
-// document returns the content of a file of at most maxDocumentBytes, such as a manifest.
-func (a *archive) document(name string) ([]byte, error) {
+// readDocumentFile returns the content of a file of at most maxDocumentBytes, such as a manifest.
+func (a *archive) readDocumentFile(name string) ([]byte, error) {
 	r, err := a.open(name)
 	if err != nil {
 		return nil, err
@@ -194,7 +194,7 @@ func decompress(r io.Reader) (plain io.ReadCloser, compressed bool, err error) {
 // A byteBudget tracks how many more bytes may be read or written.
 type byteBudget struct{ remaining, limit int64 }
 
-func newBudget(limit int64) *byteBudget { return &byteBudget{limit, limit} }
+func newByteBudget(limit int64) *byteBudget { return &byteBudget{limit, limit} }
 
 func (b *byteBudget) spend(n int64) error {
 	if n > b.remaining {

@@ -26,8 +26,8 @@ const (
 )
 
 const (
-	defaultLimit  = 16 << 30
-	partialSuffix = ".partial" // suffix of the files and directories that are still being written
+	defaultLimitBytes = 16 << 30
+	partialSuffix     = ".partial" // suffix of the files and directories that are still being written
 )
 
 // A Cache is a directory that holds unpacked images, each under its ID, and the lists of images in archives.
@@ -38,7 +38,7 @@ type Cache struct {
 
 // DefaultCache returns the cache that the environment selects, by default in the user's cache directory.
 func DefaultCache() (c Cache, err error) {
-	c.Limit = defaultLimit
+	c.Limit = defaultLimitBytes
 	if text := os.Getenv(LimitEnv); text != "" {
 		if c.Limit, err = quantity.ParseSize(text); err != nil {
 			return c, fmt.Errorf("%s: %w", LimitEnv, err)
@@ -84,8 +84,8 @@ func (c Cache) listingPath(source string) string {
 	if c.Dir == "" || unix.Stat(source, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return ""
 	}
-	const format = 2 // Increment cacheFormatVersion when [Image] gains a field.
-	version := sha256.Sum256(fmt.Append(nil, format, filepath.Base(source), st.Dev, st.Ino, st.Size, st.Mtim, st.Ctim))
+	const cacheFormatVersion = 2 // Increment cacheFormatVersion when [Image] gains a field.
+	version := sha256.Sum256(fmt.Append(nil, cacheFormatVersion, filepath.Base(source), st.Dev, st.Ino, st.Size, st.Mtim, st.Ctim))
 	return filepath.Join(c.Dir, hex.EncodeToString(version[:16])+".json")
 }
 
@@ -128,7 +128,7 @@ func (c Cache) Unpack(source, id string, idBase int) (string, error) {
 		return "", err
 	}
 	if err = c.extract(images[i], dir+partialSuffix, idBase); err == nil {
-		err = errors.Join(flush(lock), os.RemoveAll(dir))
+		err = errors.Join(syncFileSystem(lock), os.RemoveAll(dir))
 	}
 	if err == nil {
 		err = os.Rename(dir+partialSuffix, dir)

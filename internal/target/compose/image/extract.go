@@ -16,8 +16,8 @@ import (
 
 const (
 	maxEntries     = 2_000_000 // maximum number of files in all layers of an image
-	maxDepth       = 128       // maximum number of directories in a path
-	maxID          = 65535     // largest user and group id that a node maps
+	maxPathDepth   = 128       // maximum number of directories in a path
+	maxMappedID    = 65535     // largest user and group id that a node maps
 	nobodyID       = 65534
 	entryCostBytes = 4096 // bytes charged to the write budget for each file, directory and link
 
@@ -34,16 +34,16 @@ type extractor struct {
 	idBase                  int  // offset added to every user and group ID
 	setOwners               bool // whether to set the files' owners, which requires root
 	readBudget, writeBudget *byteBudget
-	entries                 int
+	entryCount              int
 	inCurrentLayer          map[string]bool // paths that the current layer wrote, and their parent directories
-	skipped                 map[string]bool // devices and FIFOs that were not created; hard links may still refer to them
+	skippedSpecialFiles     map[string]bool // devices and FIFOs that were not created; hard links may still refer to them
 }
 
 func newExtractor(root *os.Root, limit int64, idBase int) *extractor {
 	return &extractor{
-		root: root, idBase: idBase, setOwners: os.Geteuid() == 0, readBudget: newBudget(limit),
-		writeBudget: newBudget(limit),
-		skipped:     map[string]bool{},
+		root: root, idBase: idBase, setOwners: os.Geteuid() == 0, readBudget: newByteBudget(limit),
+		writeBudget:         newByteBudget(limit),
+		skippedSpecialFiles: map[string]bool{},
 	}
 }
 
@@ -65,8 +65,8 @@ func (x *extractor) applyLayer(r io.Reader) (digest string, err error) {
 		if err != nil {
 			return "", err
 		}
-		x.entries += 1 + len(h.Name)/256
-		if x.entries > maxEntries { // A long name counts as several entries, because it uses more memory.
+		x.entryCount += 1 + len(h.Name)/256
+		if x.entryCount > maxEntries { // A long name counts as several entries, because it uses more memory.
 			return "", fmt.Errorf("more than %d files", maxEntries)
 		}
 		if err := x.applyEntry(h, files); err != nil {
@@ -99,7 +99,7 @@ func (x *extractor) applyEntry(h *tar.Header, content io.Reader) error {
 		if deleted == "" || deleted == "." || deleted == ".." {
 			return errors.New("invalid whiteout")
 		}
-		return x.removeLower(path.Join(dir, deleted))
+		return x.removeLowerLayerFiles(path.Join(dir, deleted))
 	}
 	if err := x.createParents(dir); err != nil {
 		return err
@@ -123,7 +123,7 @@ func (x *extractor) create(name string, h *tar.Header, content io.Reader) (err e
 	if err := x.writeBudget.spend(entryCostBytes); err != nil {
 		return err
 	}
-	delete(x.skipped, name)
+	delete(x.skippedSpecialFiles, name)
 	switch h.Typeflag {
 	case tar.TypeDir:
 		err = x.root.Mkdir(name, 0o700)
@@ -135,12 +135,12 @@ func (x *extractor) create(name string, h *tar.Header, content io.Reader) (err e
 		err = x.root.Symlink(h.Linkname, name)
 	case tar.TypeLink:
 		to, err := x.resolveEntryPath(h.Linkname)
-		if err != nil || x.skipped[to] {
+		if err != nil || x.skippedSpecialFiles[to] {
 			return err
 		}
 		return x.root.Link(to, name)
 	default:
-		x.skipped[name] = true
+		x.skippedSpecialFiles[name] = true
 		return nil
 	}
 	if err != nil {
@@ -183,7 +183,7 @@ func (x *extractor) setAttributes(name string, h *tar.Header) error {
 
 // mappedID returns id if a node can map it, and otherwise the ID of the user nobody.
 func mappedID(id int) int {
-	if id < 0 || id > maxID {
+	if id < 0 || id > maxMappedID {
 		return nobodyID
 	}
 	return id
@@ -204,13 +204,13 @@ func (x *extractor) createParents(dir string) error {
 	return x.create(dir, impliedDirHeader, nil)
 }
 
-// removeLower removes the files that lower layers have at a path. It keeps the entries of the current layer, regardless
+// removeLowerLayerFiles removes the files that lower layers have at a path. It keeps the entries of the current layer, regardless
 // of their order in the layer.
-func (x *extractor) removeLower(name string) error {
+func (x *extractor) removeLowerLayerFiles(name string) error {
 	if x.inCurrentLayer[name] {
 		return x.removeLowerChildren(name)
 	}
-	if err := x.root.RemoveAll(name); !absent(err) {
+	if err := x.root.RemoveAll(name); !isNotExist(err) {
 		return err
 	}
 	return nil
@@ -227,7 +227,7 @@ func (x *extractor) removeLowerChildren(dir string) error {
 	children, err := f.Readdirnames(-1)
 	f.Close()
 	for _, c := range children {
-		err = errors.Join(err, x.removeLower(path.Join(dir, c)))
+		err = errors.Join(err, x.removeLowerLayerFiles(path.Join(dir, c)))
 	}
 	return err
 }
@@ -252,11 +252,11 @@ func resolveLinks(root *os.Root, name string) (string, error) {
 	for links := 0; len(rest) > 0; {
 		next := path.Join(done, rest[0]) // Joining ".." cannot go above the root.
 		rest = rest[1:]
-		if len(next) > maxPathBytes || strings.Count(next, "/") > maxDepth {
+		if len(next) > maxPathBytes || strings.Count(next, "/") > maxPathDepth {
 			return "", syscall.ENAMETOOLONG
 		}
 		to, err := root.Readlink("." + next)
-		if errors.Is(err, syscall.EINVAL) || absent(err) {
+		if errors.Is(err, syscall.EINVAL) || isNotExist(err) {
 			done = next
 			continue
 		}
@@ -264,7 +264,7 @@ func resolveLinks(root *os.Root, name string) (string, error) {
 			return "", err
 		}
 		links++
-		if links > maxLinks {
+		if links > maxSymlinkHops {
 			return "", syscall.ELOOP
 		}
 		if path.IsAbs(to) {
@@ -275,8 +275,10 @@ func resolveLinks(root *os.Root, name string) (string, error) {
 	return path.Clean("." + done), nil
 }
 
-// absent reports whether err means that a path does not exist, including when one of its parents is not a directory.
-func absent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
+// isNotExist reports whether err means that a path does not exist, including when one of its parents is not a directory.
+func isNotExist(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
 
 // ReadFile returns a small file of the unpacked image in dir. Links are resolved within the image.
 func ReadFile(dir, name string) ([]byte, error) {

@@ -6,5 +6,5 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// flush syncs the file system that contains dir, so that a host crash cannot leave an incomplete image in the cache.
-func flush(dir *os.File) error { return unix.Syncfs(int(dir.Fd())) }
+// syncFileSystem syncs the file system that contains dir, so that a host crash cannot leave an incomplete image in the cache.
+func syncFileSystem(dir *os.File) error { return unix.Syncfs(int(dir.Fd())) }

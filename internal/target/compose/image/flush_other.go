@@ -4,5 +4,5 @@ package image
 
 import "os"
 
-// flush syncs only the directory itself. That suffices, because nodes do not run on this system.
-func flush(dir *os.File) error { return dir.Sync() }
+// syncFileSystem syncs only the directory itself. That suffices, because nodes do not run on this system.
+func syncFileSystem(dir *os.File) error { return dir.Sync() }

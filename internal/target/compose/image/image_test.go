@@ -62,7 +62,7 @@ func listTree(t *testing.T, dir string) string {
 	return strings.Join(all, " ")
 }
 
-func write(t *testing.T, name string, content []byte) string {
+func writeTestFile(t *testing.T, name string, content []byte) string {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func zstdCompressed(b []byte) []byte {
 // applyLayers extracts layers into parent/root, and fails the test if anything else in parent changes.
 func applyLayers(t *testing.T, layers ...[]byte) (dir string, err error) {
 	parent := t.TempDir()
-	write(t, filepath.Join(parent, "outside/secret"), []byte("s"))
+	writeTestFile(t, filepath.Join(parent, "outside/secret"), []byte("s"))
 	dir = filepath.Join(parent, "root")
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -135,7 +135,7 @@ var layerCases = []struct{ layers, want string }{
 	{strings.Repeat("d/", 200) + "f=1", "too long"},
 }
 
-func layersOf(text string) (layers [][]byte) {
+func buildLayers(text string) (layers [][]byte) {
 	for part := range strings.SplitSeq(text, "|") {
 		layers = append(layers, buildLayer(strings.Fields(part)...))
 	}
@@ -144,7 +144,7 @@ func layersOf(text string) (layers [][]byte) {
 
 func TestExtractorAppliesLayersWithinRoot(t *testing.T) {
 	for _, c := range layerCases {
-		dir, err := applyLayers(t, layersOf(c.layers)...)
+		dir, err := applyLayers(t, buildLayers(c.layers)...)
 		if (err != nil && !strings.Contains(err.Error(), c.want)) || (err == nil && listTree(t, dir) != c.want) {
 			t.Errorf("%.60s: got %q, %v; want %s", c.layers, listTree(t, dir), err, c.want)
 		}
@@ -163,14 +163,14 @@ func FuzzLayers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		var layers [][]byte
 		func() {
-			defer func() { _ = recover() }() // layersOf panics on a name that tar cannot encode.
-			layers = layersOf(text)
+			defer func() { _ = recover() }() // buildLayers panics on a name that tar cannot encode.
+			layers = buildLayers(text)
 		}()
 		_, _ = applyLayers(t, layers...) // applyLayers checks that nothing outside the root changes.
 	})
 }
 
-func TestExtractorShiftsOwnersAndClearsSetuid(t *testing.T) {
+func TestExtractorOffsetsFileOwnerIDsAndClearsSetuid(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir, err := applyLayers(t, imagetest.Tar(
 		imagetest.Entry{Header: tar.Header{Name: "su", Typeflag: tar.TypeReg, Mode: 0o6755}},
@@ -191,7 +191,7 @@ func TestExtractorShiftsOwnersAndClearsSetuid(t *testing.T) {
 // dockerHub is the default registry, as archives and compose files spell it.
 var dockerHub = strings.TrimPrefix(name.DefaultRegistry, "index.")
 
-var sampleImage = imagetest.Image{Name: "db:1", Layers: layersOf("a=1 b=2 | .wh.a=")}
+var sampleImage = imagetest.Image{Name: "db:1", Layers: buildLayers("a=1 b=2 | .wh.a=")}
 
 // ociLayout returns the files of an OCI layout. The layout holds sampleImage for two platforms, and a third manifest
 // whose blobs are missing.
@@ -217,13 +217,13 @@ func ociLayout(annotations map[string]string) (files []imagetest.Entry) {
 
 func TestCacheUnpacksEachArchiveFormat(t *testing.T) {
 	dir := t.TempDir()
-	saved := imagetest.Save(imagetest.Image{Name: "other:1", Layers: layersOf("c=3")}, sampleImage)
-	write(t, dir+"/saved.tar", saved)
-	write(t, dir+"/saved.tar.gz", gzipped(saved))
-	write(t, dir+"/oci.tar.zst",
+	saved := imagetest.Save(imagetest.Image{Name: "other:1", Layers: buildLayers("c=3")}, sampleImage)
+	writeTestFile(t, dir+"/saved.tar", saved)
+	writeTestFile(t, dir+"/saved.tar.gz", gzipped(saved))
+	writeTestFile(t, dir+"/oci.tar.zst",
 		zstdCompressed(imagetest.Tar(ociLayout(map[string]string{fullNameAnnotation: dockerHub + "/db:1"})...)))
 	for _, f := range ociLayout(map[string]string{refNameAnnotation: "1"}) {
-		write(t, filepath.Join(dir, "db", f.Name), f.Content)
+		writeTestFile(t, filepath.Join(dir, "db", f.Name), f.Content)
 	}
 	for _, name := range []string{"saved.tar", "saved.tar.gz", "oci.tar.zst", "db"} {
 		t.Run(name, func(t *testing.T) {
@@ -245,7 +245,7 @@ func TestCacheUnpacksEachArchiveFormat(t *testing.T) {
 	}
 }
 
-func TestFind(t *testing.T) {
+func TestImageIsFoundByTagOrDigestAsInDocker(t *testing.T) {
 	digest := imagetest.Digest(nil).String()
 	all := []Image{
 		{ID: "pg", Names: []string{dockerHub + "/library/postgres:15"}, Digests: []string{digest}, Platform: Platform},
@@ -269,20 +269,20 @@ func TestFind(t *testing.T) {
 	}
 }
 
-func TestCache(t *testing.T) {
+func TestCacheVerifiesDigestsCleansUpAndReusesUnpackedImages(t *testing.T) {
 	cache := Cache{Dir: t.TempDir(), Limit: 1 << 20}
 	saved := imagetest.Save(sampleImage)
 	id := imagetest.Digest(sampleImage.ConfigFile(runtime.GOARCH)).String()
-	damaged := write(t, t.TempDir()+"/i.tar", bytes.Replace(saved, []byte("\x002\x00\x00"), []byte("\x003\x00\x00"), 1))
+	damaged := writeTestFile(t, t.TempDir()+"/i.tar", bytes.Replace(saved, []byte("\x002\x00\x00"), []byte("\x003\x00\x00"), 1))
 	if _, err := cache.Unpack(damaged, id, 0); err == nil || !strings.Contains(err.Error(), "damaged") {
 		t.Fatalf("a layer with other content than its digest: %v", err)
 	}
 	killed := filepath.Join(cache.Dir, imagetest.Digest(nil).Hex+"-0-0"+partialSuffix)
-	write(t, killed+"/rootfs/half", nil)
+	writeTestFile(t, killed+"/rootfs/half", nil)
 	if removed, err := cache.Clean(); err != nil || len(removed) != 1 || removed[0] != killed {
 		t.Errorf("Clean removed %v: %v", removed, err)
 	}
-	source := write(t, t.TempDir()+"/i.tar", saved)
+	source := writeTestFile(t, t.TempDir()+"/i.tar", saved)
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
@@ -295,11 +295,11 @@ func TestCache(t *testing.T) {
 	if _, err := cache.Unpack("absent.tar", id, 0); err != nil {
 		t.Errorf("a cached image needs its archive: %v", err)
 	}
-	write(t, cache.listingPath(source), []byte(`[{"ID":"cached"}]`))
+	writeTestFile(t, cache.listingPath(source), []byte(`[{"ID":"cached"}]`))
 	if images, _ := cache.List(source); len(images) != 1 || images[0].ID != "cached" {
 		t.Errorf("an unchanged archive was read again: %v", images)
 	}
-	write(t, source, imagetest.Save(sampleImage, imagetest.Image{Name: "other"}))
+	writeTestFile(t, source, imagetest.Save(sampleImage, imagetest.Image{Name: "other"}))
 	if images, _ := cache.List(source); len(images) != 2 {
 		t.Errorf("a changed archive has the images %v", images)
 	}
@@ -310,7 +310,7 @@ func FuzzList(f *testing.F) {
 	f.Add(imagetest.Save(sampleImage))
 	f.Add(gzipped(imagetest.Tar(ociLayout(nil)...)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		images, _ := Cache{Limit: 1 << 20}.List(write(t, t.TempDir()+"/i.tar", b))
+		images, _ := Cache{Limit: 1 << 20}.List(writeTestFile(t, t.TempDir()+"/i.tar", b))
 		for _, i := range images {
 			if _, err := v1.NewHash(i.ID); err != nil || len(i.Layers) > maxLayers {
 				t.Errorf("image %q with %d layers", i.ID, len(i.Layers))

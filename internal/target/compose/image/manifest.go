@@ -28,25 +28,25 @@ const (
 )
 
 // An imageLister collects the images of one archive.
-type lister struct {
+type imageLister struct {
 	*archive
-	base      string // the archive's file name without extensions, used as the repository of images that have none
-	images    []Image
-	manifests int
-	bytes     int
+	defaultRepository string // the archive's file name without extensions, used as the repository of images that have none
+	images            []Image
+	manifestCount     int
+	documentBytes     int
 }
 
 // listImages returns the images of an OCI layout or a docker save archive. Since Docker 25, an archive has both
 // formats.
 func listImages(a *archive, base string) ([]Image, error) {
-	l := &lister{archive: a, base: base}
+	l := &imageLister{archive: a, defaultRepository: base}
 	var index v1.IndexManifest
 	_, indexErr := l.decode("index.json", &index)
 	if indexErr != nil && !errors.Is(indexErr, fs.ErrNotExist) {
 		return nil, indexErr
 	}
 	for _, d := range index.Manifests {
-		if err := l.addFromDescriptor(d, l.names(d), nil); err != nil {
+		if err := l.addFromDescriptor(d, l.tagsOf(d), nil); err != nil {
 			return nil, err
 		}
 	}
@@ -63,32 +63,32 @@ func listImages(a *archive, base string) ([]Image, error) {
 		return nil, err
 	}
 	for _, m := range saved {
-		if err := l.add(m.Config, "", m.Layers, m.RepoTags, nil); err != nil {
+		if err := l.addImage(m.Config, "", m.Layers, m.RepoTags, nil); err != nil {
 			return nil, err
 		}
 	}
 	return l.images, nil
 }
 
-// names returns the tags of an entry of index.json.
-func (l *lister) names(d v1.Descriptor) []string {
+// tagsOf returns the tags of an entry of index.json.
+func (l *imageLister) tagsOf(d v1.Descriptor) []string {
 	ref := d.Annotations[refNameAnnotation]
 	switch {
 	case d.Annotations[fullNameAnnotation] != "":
 		return []string{d.Annotations[fullNameAnnotation]}
 	case ref == "":
-		return []string{l.base}
+		return []string{l.defaultRepository}
 	case strings.ContainsAny(ref, ":/"):
 		return []string{ref}
 	}
-	return []string{l.base + ":" + ref, ref}
+	return []string{l.defaultRepository + ":" + ref, ref}
 }
 
 // addFromDescriptor adds the images below a descriptor. A missing blob is not an error, because an archive holds only
 // the platforms that were pulled.
-func (l *lister) addFromDescriptor(d v1.Descriptor, names, digests []string) error {
-	l.manifests++
-	if l.manifests > maxManifests {
+func (l *imageLister) addFromDescriptor(d v1.Descriptor, names, digests []string) error {
+	l.manifestCount++
+	if l.manifestCount > maxManifests {
 		return fmt.Errorf("more than %d manifests", maxManifests)
 	}
 	if d.Platform != nil && d.Platform.OS == "unknown" { // Skip attestations, which have the platform "unknown".
@@ -121,15 +121,15 @@ func (l *lister) addFromDescriptor(d v1.Descriptor, names, digests []string) err
 	for _, layer := range doc.Layers {
 		layers = append(layers, blobPath(layer))
 	}
-	err = l.add(blobPath(doc.Config), doc.Config.Digest.String(), layers, names, digests)
+	err = l.addImage(blobPath(doc.Config), doc.Config.Digest.String(), layers, names, digests)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err
 }
 
-// add records an image. want is the expected digest of its configuration, or "" if that is unknown.
-func (l *lister) add(config, want string, layers, names, digests []string) error {
+// addImage records an image. want is the expected digest of its configuration, or "" if that is unknown.
+func (l *imageLister) addImage(config, want string, layers, names, digests []string) error {
 	var file struct { // Do not use v1.ConfigFile, because some builders write dates that it rejects.
 		OS, Architecture string
 		Config           v1.Config
@@ -171,13 +171,13 @@ func (l *lister) add(config, want string, layers, names, digests []string) error
 }
 
 // decode parses a JSON document and returns its digest.
-func (l *lister) decode(name string, into any) (digest string, err error) {
-	b, err := l.document(name)
+func (l *imageLister) decode(name string, into any) (digest string, err error) {
+	b, err := l.readDocumentFile(name)
 	if err != nil {
 		return "", err
 	}
-	l.bytes += len(b)
-	if l.bytes > maxTotalDocumentBytes {
+	l.documentBytes += len(b)
+	if l.documentBytes > maxTotalDocumentBytes {
 		return "", fmt.Errorf("manifests of more than %d bytes", maxTotalDocumentBytes)
 	}
 	if err := json.Unmarshal(b, into); err != nil {
