@@ -13,10 +13,11 @@ func lazyRegexp(expr string) func() *regexp.Regexp {
 }
 
 var (
-	// nameHints are substrings of which every secret name contains at least one. Checking for them first avoids running
-	// the regular expressions on most text.
+	// secretNameHints are substrings, at least one of which occurs in every name that indicates a secret. Checking for
+	// them first avoids running the regular expressions on most text.
 	nameHints = strings.Fields("pass pwd secret token key auth credential bearer cookie")
-	// attributeSuffixes are final words of names that describe a secret but do not hold it, as in PASSWORD_FILE.
+	// attributeSuffixes are the last words of names that describe a secret but do not hold it, such as FILE in
+	// PASSWORD_FILE.
 	attributeSuffixes = strings.Fields(`algorithm bits buffer bytes cfg conf config count dir disabled dist distribution enable
 		enabled encryption endpoint expiry field file format host ini interval js json len length limit local max
 		maximum mechanism method min minimum mode name path pattern plugin policy port prefix provider py range rate
@@ -75,7 +76,7 @@ var (
 	assignment = lazyRegexp(`^(\\?["']?[ \t]*(?::-|=>|[=:])[ \t]*|[ \t]+|>)(?:(?i:bearer|basic|token) )?` +
 		argumentPattern)
 	// passwordIdioms match passwords that appear without a name, such as in a URL or after a short flag. Each
-	// expression is tried only on text that contains its hint.
+	// expression is tried only on text that contains the idiom's hint string.
 	passwordIdioms = []struct {
 		hint string
 		expr func() *regexp.Regexp
@@ -90,7 +91,8 @@ var (
 	}
 )
 
-// detect returns the places where text declares a secret, as in --password X, TOKEN=X and redis://user:X@host.
+// findDeclaredSecrets returns the places where text declares a secret, as in --password X, TOKEN=X and
+// redis://user:X@host.
 func detect(text string) (spans []Span) {
 	add := func(s Span) {
 		if Is(s.Name, text[s.Start:s.End]) {
@@ -119,8 +121,8 @@ func detect(text string) (spans []Span) {
 	return spans
 }
 
-// valueAfter returns the span of the value that follows the name text[start:end]. It returns an empty span if the name
-// is only a word in prose or in a script.
+// findValueAfterName returns the span of the value that follows the name text[start:end]. It returns an empty span if
+// the name is only a word in prose or in a script, and is not being assigned a value.
 func valueAfter(text string, start, end int) Span {
 	m := assignment().FindStringSubmatchIndex(text[end:])
 	if m == nil {
@@ -155,7 +157,7 @@ func valueAfter(text string, start, end int) Span {
 			(s.End == len(text) || text[s.End] == '\n')
 		directive := slices.Contains([]string{"requirepass", "masterauth", "AUTH", "Bearer"}, name)
 		declared = !strings.ContainsAny(value[:1], "-&|<>=") && (name[0] == '-' || wholeLine || directive)
-	default: // exclude a JSON number, an expression, and a host with its port
+	default: // After ":" or "=>", the value is no secret if it is a JSON number, an expression, or the port of a host.
 		declared = !strings.Contains(separator, `"`) && !strings.ContainsAny(value, "([{|") && value != "=" &&
 			(separator != ":" || !quantityValue().MatchString(value))
 	}
@@ -178,9 +180,9 @@ func isAlnum(c byte) bool { return (c >= '0' && c <= '9') || (c|0x20 >= 'a' && c
 // A Field is a string value in a structured document, with the context that shows whether it is secret.
 type Field struct {
 	Name   string   // the value's key in a mapping
-	Before []string // the earlier items of the value's list, which may be a command line
+	Before []string // the earlier items of the list that contains the value; the list may be a command line
 	Text   string
-	Secret bool // all of Text is secret, regardless of its name and content
+	Secret bool // whether all of Text is secret, regardless of its name and content
 }
 
 // declaredSecrets returns the spans of the secrets that the field declares.

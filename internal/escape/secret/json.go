@@ -11,30 +11,31 @@ var (
 	// inputFields are the fields of scenarios and plans whose text is passed to a user's program.
 	inputFields = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
 		auth config exec run node verify requests headers`)
-	// freeTextFields are the other fields that hold free text.
+	// freeTextFields are the fields other than inputFields that hold free text.
 	freeTextFields = strings.Fields(`argv set a b description warnings text output error why first_error log reason requested
 		tail brief caveat remedy log_error request_error`)
 	// identifierFields are never masked, because the files of a run use them to refer to each other.
 	identifierFields = strings.Fields("schema run scenario scenario_hash sweep_hash hash sha256 type kind node group phase verdict")
 )
 
-// IsInput reports whether the field at a path of a scenario or plan may declare secrets.
+// IsInput reports whether the field at a path in a scenario or plan is passed to a user's program, and so may declare
+// secrets.
 func IsInput(path []string) bool { return hasAny(path, inputFields) }
 
-// IsLogin reports whether a path is that of the password or the token in target.auth.
+// IsLogin reports whether path leads to the password or the token in target.auth.
 func IsLogin(path []string) bool {
 	n := len(path)
 	return n >= 2 && path[n-2] == "auth" && (path[n-1] == "password" || path[n-1] == "token")
 }
 
-// IsFree reports whether the field at a path is free text.
+// IsFree reports whether the field at a path holds free text, such as a command or a message.
 func IsFree(path []string) bool { return hasAny(path, inputFields) || hasAny(path, freeTextFields) }
 
 func hasAny(path, keys []string) bool {
 	return slices.ContainsFunc(path, func(key string) bool { return slices.Contains(keys, key) })
 }
 
-// LearnJSON adds the secrets that are declared in the input fields of a plan in JSON.
+// LearnJSON adds to s the secrets that are declared in a JSON plan, in the fields for which [IsInput] is true.
 func (s *Set) LearnJSON(doc []byte) {
 	rewriteStrings(doc, func(path []string, f Field) string {
 		if IsInput(path) {
@@ -59,7 +60,7 @@ func MaskJSON(doc []byte) []byte {
 		case IsFree(path):
 			return Replace(f.Text, s.findInText(f), maskSpan)
 		}
-		f.Name = "" // here a field named "key" holds a key of the store, not a secret
+		f.Name = "" // Here a field named "key" holds a key of the store under test, not a secret.
 		return Replace(f.Text, s.Find(f, false), maskSpan)
 	})
 }

@@ -1,7 +1,8 @@
 // Package secret finds the passwords and tokens of a scenario, and masks them in what brownout writes.
 //
 // Loading a scenario registers its secrets for the whole process, and helper processes inherit them. Plans in memory
-// keep the real values. Text is masked before it is written, so a killed run leaves no secret either.
+// keep the real values. Text is masked before it is written, so even a run that is killed leaves no secret in its
+// files.
 package secret
 
 import (
@@ -22,7 +23,7 @@ const Masked = "***"
 var (
 	registerMu  sync.Mutex
 	registry    atomic.Pointer[Set] // the registered secrets; a stored Set is never modified
-	markedNames sync.Map            // names that scenarios declare secret
+	markedNames sync.Map            // names of variables, flags and settings that scenarios declare secret
 	emptySet    Set
 )
 
@@ -64,7 +65,7 @@ func (s *Set) Register() {
 	registry.Store(all)
 }
 
-// Mark declares the name of a variable, flag or setting secret.
+// Mark declares that the values of the variable, flag or setting with the given name are secret.
 func Mark(name string) { markedNames.Store(strings.TrimLeft(name, "-"), true) }
 
 func isMarked(name string) bool {
@@ -85,13 +86,13 @@ func Mask(text string) string {
 func Cut(text string, n int) string { return fmt.Sprintf("%.*s", n, Mask(text)) }
 
 // MaskOutput masks text that may be structured, such as JSON. A secret that could also be one of brownout's own words
-// or numbers is masked only where the text declares it.
+// or numbers is masked only where the text presents it as a secret, such as after "password=".
 func MaskOutput(text string) string {
 	return Replace(text, registeredSet().Find(Field{Text: text}, false), maskSpan)
 }
 
-// MaskSource masks a line of a scenario file, even one that did not load and so registered no secrets. It preserves the
-// line's column positions.
+// MaskSource masks a line of a scenario file. It works even if the file failed to load and so registered no secrets. It
+// preserves the line's column positions.
 func MaskSource(line string) string {
 	spans := append(detect(line), registeredSet().findInText(Field{Text: line})...)
 	return Replace(line, spans, func(s Span) string {
@@ -99,7 +100,8 @@ func MaskSource(line string) string {
 	})
 }
 
-// Pattern extends a regular expression that contains a secret, so that it also matches a masked log.
+// Pattern extends a regular expression that contains a secret, so that it also matches a log in which the secret is
+// masked.
 func Pattern(expr string) string {
 	spans := registeredSet().Find(Field{Text: expr}, true)
 	for _, v := range registeredSet().values {
@@ -135,7 +137,8 @@ func Environ() (env []string) {
 	return env
 }
 
-// Inherit registers the secrets of [Environ], and hides its variables from child processes.
+// Inherit registers the secrets that the parent process passed in the variables from [Environ]. It then unsets those
+// variables, so that child processes do not see them.
 func Inherit() {
 	var s Set
 	for _, variable := range os.Environ() {

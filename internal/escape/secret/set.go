@@ -17,8 +17,8 @@ import (
 type maskScope int
 
 const (
-	scopeDeclared maskScope = iota // a short or common value, masked only after a secret name and as a URL's password
-	scopeFreeText                  // a word or a number, also masked in commands, logs and messages
+	scopeDeclared maskScope = iota // a short or common value; masked only after a secret name or in a URL
+	scopeFreeText                  // a word or a number; also masked in commands, logs and messages
 	scopeEverywhere
 )
 
@@ -44,7 +44,7 @@ func scopeOf(text string) maskScope {
 
 // A secretValue is one secret in a Set.
 type secretValue struct {
-	name    string   // a variable name, unique in its set
+	name    string   // an environment variable name for the secret, unique in its Set
 	forms   []string // the value itself, then its escaped forms
 	scope   maskScope
 	envOnly bool // the secret comes from brownout's own environment, and no scenario uses it
@@ -68,7 +68,7 @@ func encodedForms(text string) []string {
 		strings.ReplaceAll(markup, "&#34;", "&quot;"), strings.NewReplacer("&#34;", `"`, "&#39;", "'").Replace(markup),
 		strings.ReplaceAll(text, "'", `'\''`), base64.RawStdEncoding.EncodeToString([]byte(text)),
 	}
-	// match each line separately, since a logger prefixes each line of a multi-line key
+	// Match each line separately, since a logger prefixes each line of a multi-line key.
 	for line := range strings.Lines(text) {
 		if line := strings.TrimSpace(line); len(line) >= 16 && len(others) < 200 {
 			others = append(others, line)
@@ -80,7 +80,7 @@ func encodedForms(text string) []string {
 	return append([]string{text}, slices.Compact(others)...)
 }
 
-// asciiJSON replaces the non-ASCII characters of text with JSON's Unicode escapes.
+// escapeNonASCII replaces the non-ASCII characters of text with JSON's Unicode escapes.
 func asciiJSON(text string) string {
 	var b strings.Builder
 	for _, unit := range utf16.Encode([]rune(text)) {
@@ -109,7 +109,7 @@ func (s *Set) index(text string) int {
 // Has reports whether text is one of the secrets.
 func (s *Set) Has(text string) bool { return s.index(text) >= 0 }
 
-// Add adds text as a secret, even if name does not look like that of a secret.
+// Add adds text as a secret, even if name does not indicate a secret.
 func (s *Set) Add(name, text string) {
 	text = strings.TrimRight(text, "\r\n")
 	if text == "" || s.Has(text) {
@@ -137,8 +137,8 @@ func (s *Set) Learn(f Field) {
 	}
 }
 
-// Public declares an identifier, such as the name of a scenario or a node, that must not be masked. A secret that is a
-// substring of name is then masked only where it is declared.
+// Public declares that an identifier, such as the name of a scenario or a node, must not be masked. A secret that is a
+// substring of name is then masked only where the text presents it as a secret, such as after "password=".
 func (s *Set) Public(name string) {
 	for i, v := range s.values {
 		if strings.Contains(name, v.forms[0]) {
@@ -153,8 +153,8 @@ type Span struct {
 	Start, End int
 }
 
-// Find returns the spans of the secrets in a field. Each span's Name is a variable name that identifies exactly the
-// matched text. free must be true if the field is free text.
+// Find returns the spans of the secrets in a field. Each span's Name is an environment variable name that identifies
+// exactly the matched text. free must be true if the field is free text, such as a command or a message.
 func (s *Set) Find(f Field, free bool) (spans []Span) {
 	checkDeclared := false
 	for _, v := range s.values {
@@ -204,7 +204,7 @@ func isWholeWord(text string, s Span) bool {
 // minPrefixBytes is the minimum length at which a prefix of a secret is recognized as that secret.
 const minPrefixBytes = 12
 
-// findInText is like [Set.Find] for free text, but also finds secrets that a truncated quotation has cut short.
+// findInFreeText is like [Set.Find] for free text, but also finds the beginning of a secret that has been truncated.
 func (s *Set) findInText(f Field) []Span {
 	spans := s.Find(f, true)
 	for _, v := range s.values {
@@ -224,8 +224,8 @@ func (s *Set) findInText(f Field) []Span {
 	return spans
 }
 
-// Replace replaces each span of text with the result of with. Among spans with the same start, the longest is used, and
-// among equal spans, the first. No byte of any span remains in the result.
+// Replace replaces each span of text with the result of the function with. Among spans with the same start, the longest
+// is used, and among equal spans, the first. No byte of any span remains in the result.
 func Replace(text string, spans []Span, with func(Span) string) string {
 	if len(spans) == 0 {
 		return text

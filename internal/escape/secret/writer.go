@@ -6,19 +6,20 @@ import (
 )
 
 const (
-	// minHoldBytes is the minimum length at which a possible prefix of a secret is held back until the next write.
+	// minHoldBytes is the minimum length at which a possible prefix of a secret is buffered until the next write.
 	// Shorter prefixes are written at once, because a readiness probe may be waiting for an unterminated line.
 	minHoldBytes = 4
-	// contextBytes is how much already written text is kept, since a secret or its name may have begun in it.
+	// contextBytes is how much of the already written text is kept, since a secret or its name may have begun in that
+	// text.
 	contextBytes = 128
 )
 
 // A Writer applies [Mask] to a program's output. However the output is split into writes, fewer than minHoldBytes bytes
-// of a secret get through. It is not safe for concurrent use.
+// of a secret are written unmasked. A Writer is not safe for concurrent use.
 type Writer struct {
 	out     io.Writer
 	context string // the unmasked tail of the text already written
-	held    string // unwritten text after context that may be the start of a secret
+	held    string // buffered text that follows writtenTail and may be the start of a secret
 }
 
 // NewWriter returns a Writer that writes to w. Call [Writer.Flush] when the program has exited.
@@ -33,13 +34,13 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), w.emit(text, max(len(w.context), s.partialSecretStart(text)))
 }
 
-// Flush writes any text that is held back.
+// Flush writes any buffered text.
 func (w *Writer) Flush() error {
 	text := w.context + w.held
 	return w.emit(text, len(text))
 }
 
-// emit masks and writes text[len(w.context):end], and holds back the rest.
+// emit masks and writes text[len(w.writtenTail):end], and buffers the rest of text.
 func (w *Writer) emit(text string, end int) error {
 	from := len(w.context)
 	var spans []Span
