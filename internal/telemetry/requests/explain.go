@@ -11,19 +11,21 @@ import (
 type step = run.RequestStep
 
 const (
-	// A request's first steps are exact. The rest of its time is sampled, which bounds the work for a request that
-	// waits while an event loop serves thousands of others.
+	// The first exactSteps steps of a request are computed exactly. The rest of its time is sampled at sampledSteps
+	// points, which bounds the work for a request that waits while an event loop serves thousands of other requests.
 	exactSteps    = 32
 	sampledSteps  = 32
-	maxWakerChain = 16 // longest chain of wakers that is followed
+	maxWakerChain = 16 // maximum length of a chain of threads waking each other that is followed
 )
 
+// waitNames maps each kind of sleep to the name of its system call in samples.
 var waitNames = [tracepoint.InStop + 1]string{
 	tracepoint.InFutex: "futex", tracepoint.InLock: "lock", tracepoint.InEpoll: "epoll", tracepoint.InPoll: "poll",
 	tracepoint.InSleep: "sleep", tracepoint.InChild: "child", tracepoint.InPipe: "pipe", tracepoint.InReceive: "socket",
 }
 
-// explain divides the time of a request between from and to into steps. The result is valid until the next call.
+// splitIntoSteps divides the time of a request between from and to into steps of one state each. The result is valid
+// until the next call.
 func (k *Tracker) explain(r *request, from, to int64) []step {
 	k.steps = k.steps[:0]
 	for i := 0; from < to; i++ {
@@ -46,16 +48,17 @@ func (k *Tracker) explain(r *request, from, to int64) []step {
 	return k.steps
 }
 
-// A query finds the state of a request at the time at. It lowers until to a time up to which that state is certain to
-// last.
+// A stateQuery finds the state of a request at one moment, given by the field at. It also lowers the field until to a
+// time up to which that state is certain to last.
 type query struct {
 	at, until    int64
-	wakingSocket *socket // the socket whose data ended the sleep at the end of the waker chain
-	loopIdle     bool    // that sleep is an event loop's wait for work, so its waker holds no lock
+	wakingSocket *socket // the socket whose data ended the sleep of the last thread in the wake-up chain
+	loopIdle     bool    // that sleep is an event loop waiting for work, so its waker holds no lock
 	run.RequestPart
 }
 
-// before reports whether the query's time is before t. If so, it lowers q.until to t, since the state may change then.
+// isBefore reports whether the query's time is before t. If so, it lowers q.until to t, since the state may change
+// then.
 func (q *query) before(t int64) bool {
 	if q.at < t {
 		q.until = min(q.until, t)
@@ -73,7 +76,7 @@ func (q *query) findState(r *request) {
 			q.Why = run.WhyAccept
 		}
 		q.followWakers(r.reader, r.firstRead)
-		if q.wakingSocket == r.socket { // the reader was waiting for this request
+		if q.wakingSocket == r.socket { // the reading thread was idle, waiting for this very request
 			q.RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: q.State, Why: q.Why}}
 		}
 		return
@@ -117,8 +120,8 @@ func (q *query) spanOf(t *thread) *span {
 	return &t.spans[i]
 }
 
-// findCalls returns the call that r was waiting for at the query's time, and r's next call. Among parallel calls, r
-// waits for the one that ends last.
+// findCalls returns the outgoing call that r was waiting for at the query's time, and r's next call. If several calls
+// are in flight, r counts as waiting for the call that ends last.
 func (q *query) findCalls(r *request) (during, following *call) {
 	const parallel = 32
 	next := sort.Search(len(r.calls), func(i int) bool { return r.calls[i].start > q.at })
@@ -131,8 +134,8 @@ func (q *query) findCalls(r *request) (during, following *call) {
 		if end == 0 {
 			end = never
 		}
-		// A request that was answered before its call ended did not wait for the call. A request whose client gave up
-		// did.
+		// A request that was answered before its call ended did not wait for the call. If the client gave up on the
+		// request instead, the request did wait.
 		awaited := (r.failed || end-minMessageGap <= r.finishTime()) &&
 			(c.end != 0 || c.socket.protocol != tracepoint.OverUDP)
 		if c.parent == r && !c.lost && !c.socket.stream() && awaited && q.before(end) && end > latest {
@@ -158,7 +161,8 @@ func (q *query) explainCall(c *call) {
 	}
 }
 
-// explainHeld sets the query's result from the span s of the thread t, which holds r.
+// explainHeld sets the query's result for a time in which the thread t was working on r. s is the span of t at that
+// time.
 func (q *query) explainHeld(r *request, t *thread, s *span) {
 	q.State, q.Why = q.describeSpan(s)
 	if q.State != run.StateBlocked || !s.waitsForThread() {
@@ -170,7 +174,7 @@ func (q *query) explainHeld(r *request, t *thread, s *span) {
 		return
 	}
 	q.Why = run.WhyChild
-	// a child process works for the request, so its state becomes the request's
+	// A child process works for the request, so the child's state becomes the request's state.
 	if q.Behind != "" && q.Behind != run.StateBlocked {
 		q.RequestWait = run.RequestWait{State: q.Behind, Why: q.BehindWhy, Peer: q.Peer, By: q.By}
 		if q.State == run.StateCPU {
@@ -179,8 +183,8 @@ func (q *query) explainHeld(r *request, t *thread, s *span) {
 	}
 }
 
-// explainQueued sets the query's result for a time in which no thread held the request. t continues the request at the
-// time resumed.
+// explainQueued sets the query's result for a time in which no thread was working on the request. The thread t
+// continues the request at the time resumed.
 func (q *query) explainQueued(t *thread, resumed int64) {
 	q.State = run.StateQueued
 	q.followWakers(t, resumed)
@@ -189,8 +193,8 @@ func (q *query) explainQueued(t *thread, resumed int64) {
 	}
 }
 
-// followWakers follows the chain of wakers from t to find the cause of a wait, and stores it in q.Behind. t ended the
-// wait at the time done.
+// followWakers finds the cause of a wait by following which thread woke which, starting at t. It stores the state of
+// the last thread in that chain in the query's result. t ended the wait at the time done.
 func (q *query) followWakers(t *thread, done int64) {
 	for range maxWakerChain {
 		if t.parent != nil && q.before(t.forkTime) {
@@ -203,7 +207,8 @@ func (q *query) followWakers(t *thread, done int64) {
 			return
 		}
 		s, done = t.relevantSpan(t.spanIndexAt(q.at), done)
-		if s.in == tracepoint.InSleep && done-s.from < maxRecheckTime { // the thread only polls, as Go's monitor thread does
+		// the thread only polls, as the Go runtime's sysmon thread does
+		if s.in == tracepoint.InSleep && done-s.from < maxRecheckTime {
 			q.Behind = ""
 			q.BehindWhy = ""
 			return
@@ -218,9 +223,10 @@ func (q *query) followWakers(t *thread, done int64) {
 	}
 }
 
-// relevantSpan returns the span of t that explains span i to a request that waits until done, and that span's end. An
-// event loop wakes up for many requests. Only its last wake-up before done was for this request, and small jobs before
-// that did not delay it.
+// relevantSpan returns the span of t that explains why a request waited during span i, and the end of the returned
+// span. The request's wait ends at done. The result differs from span i for an event loop, which wakes up for many
+// requests: only its last wake-up before done was for this request, and small jobs before that wake-up did not delay
+// the request.
 func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 	s := &t.spans[i]
 	idle := func(s *span) bool { return s.in == tracepoint.InEpoll || (s.in == tracepoint.InFutex && t.handsOff) }
@@ -239,7 +245,8 @@ func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 
 func (s *span) waitsForThread() bool { return s.waker != nil && s.in < tracepoint.InReceive }
 
-// describeSpan returns the request state and reason that a span stands for, and stores the span's details in q.
+// describeSpan returns the request state and the reason that correspond to a thread's span, and stores the span's
+// details in q.
 func (q *query) describeSpan(s *span) (run.RequestState, string) {
 	switch s.state {
 	case unknown:
@@ -288,6 +295,7 @@ func (q *query) describeSpan(s *span) (run.RequestState, string) {
 	return run.StateBlocked, causeNames[s.cause]
 }
 
+// causeNames maps each cause of a wake-up to the reason that samples report for the wait.
 var causeNames = [...]string{
 	byTimer: run.WhyTimer, byThread: run.WhyThread, byRequest: run.WhyRequest, byNoReply: run.WhyNoReply,
 	byConnect: run.WhyConnect, byRelay: run.WhyRelayed, byClient: run.WhyClient, byMessage: run.WhyMessage,

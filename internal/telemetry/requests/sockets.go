@@ -18,16 +18,18 @@ type socket struct {
 	key      connKey
 	port     string
 	peer     run.Endpoint
-	other    *socket // the other end, if it is traced
+	other    *socket // the other end of the connection, if that end is traced too
 
 	lastUsed      int64
 	closed        bool
-	missedEvents  bool    // events were missed, so a request may have been read unnoticed
+	missedEvents  bool    // events were missed, so a request may have been read without a record
 	unreadSince   int64   // arrival time of the unread data; 0 if there is none
-	arrivedTraced bool    // the unread data arrived while tracing was on
+	arrivedTraced bool    // whether the unread data arrived while tracing was on
 	reader        *thread // the thread that read from the socket last
 	exchanges     int
-	odd           int // out-of-order score: rises when a message breaks the request-reply order, falls per exchange
+	// outOfOrderScore rises when a message breaks the request-reply order, and falls with each exchange. A high score
+	// marks the socket as a stream.
+	odd int
 
 	request *request // the latest request on the socket
 	call    *call
@@ -36,53 +38,57 @@ type socket struct {
 // A connKey identifies a connection by its addresses.
 type connKey struct {
 	local, remote netip.AddrPort
-	netns         uint32 // set only for loopback addresses
+	netns         uint32 // the network namespace; set only for loopback addresses
 }
 
 // An exchange is a message and its reply. It holds the fields that requests and calls have in common.
 type exchange struct {
 	socket     *socket
 	start, end int64 // end is 0 before the reply, and advances with each part of the reply
-	counted    bool  // the exchange began while tracing was on, so it counts in samples
-	failed     bool  // the connection closed without a reply
-	// lost is set if the reply cannot be matched, because events were missed or messages were out of order.
+	counted    bool  // whether the exchange began while tracing was on, and so counts in samples
+	failed     bool  // whether the connection closed without a reply
+	// lost is set if the reply cannot be matched with its message, because events were missed or messages were out of
+	// order.
 	lost bool
-	// unsent is the interval in which written data waited in the send queue.
+	// unsent is the interval in which written data waited in the socket's send queue.
 	unsent    window
 	unsentWhy string
 }
 
-// A request is an incoming exchange on an accepted socket.
+// A request is an exchange on an accepted socket: an incoming message and the node's reply.
 type request struct {
 	exchange
 	reader              *thread
 	firstRead, lastRead int64
 	reads               int // number of small reads whose data arrived separately
-	readerSleeps        int // the reader's sleep count at lastRead
+	readerSleeps        int // the reading thread's sleepCount at the time lastRead
 	inAcceptQueue       bool
 	// overlapped is set if the request seems to overlap with another message on its socket.
 	overlapped bool
 	// handedOff is set if a thread other than the reader wrote the reply.
 	handedOff bool
-	summed    bool // the request has been summed into a sample and no longer changes
+	summed    bool // whether the request has been added to a sample; it then no longer changes
 	holds     []hold
 	calls     []*call // calls made for the request, sorted by start time
 }
 
-// A hold is an interval in which a thread worked on a request, or slept while responsible for it.
+// A hold is an interval in which a thread worked on a request, or slept while it was responsible for the request.
 type hold struct {
 	window
 	thread *thread
 }
 
-// A call is an outgoing exchange, or an attempt to connect.
+// A call is an exchange that the node began on an outgoing socket, or an attempt to connect.
 type call struct {
 	exchange
+	// isConnect is set if the call is an attempt to connect.
 	connect bool
 	written int64
 	caller  *thread
-	parent  *request
-	callee  *request
+	// parent is the request for which the call was made, if it is known.
+	parent *request
+	// callee is the request that the call caused at the peer, if the peer is traced.
+	callee *request
 }
 
 // maxHoldsOrCalls bounds the number of holds, and of calls, that are recorded for one request.
@@ -125,8 +131,8 @@ func (x *exchange) markDrained(at int64) {
 // finishTime returns when the last byte of the reply was sent, or never.
 func (r *request) finishTime() int64 { return max(cmp.Or(r.end, never), r.unsent.to) }
 
-// stream reports whether the socket carries a stream instead of requests and replies: more than about a quarter of its
-// recent messages broke the request-reply order.
+// isStream reports whether the socket carries a stream instead of requests and replies. That is the case if more than
+// about a quarter of its recent messages broke the request-reply order.
 func (s *socket) stream() bool {
 	return s.odd > 8 || (!s.accepted && s.other != nil && s.other.odd > 8)
 }
@@ -184,7 +190,7 @@ func (k *Tracker) onSocketSyscall(s *socket, t *thread, e *tracepoint.Event) {
 	case tracepoint.Connecting:
 		k.startCall(s, t).connect = true
 	case tracepoint.ReceivedNothing:
-		// A thread that keeps polling for more data is not working on a reply to what it has read.
+		// A thread that keeps polling for more data is not working on a reply to the data that it has read.
 		if r := s.request; r != nil && t == r.reader && t.sleeps > r.readerSleeps && !t.multiplexes {
 			s.countOutOfOrder()
 		}
@@ -216,8 +222,8 @@ func (k *Tracker) onSocketSyscall(s *socket, t *thread, e *tracepoint.Event) {
 	}
 }
 
-// identifySocket fills in a socket's addresses and peer from an event, and returns the socket. A UDP socket that
-// switches to another peer is replaced by a new one.
+// identifySocket fills in a socket's addresses and peer from an event, and returns the socket. If a UDP socket has
+// switched to another peer, it returns a new socket that replaces the old one.
 func (k *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
 	if s.node != nil && e.LocalPort == s.key.local.Port() && (e.Protocol != tracepoint.OverUDP || e.RemotePort == 0) {
 		return s
@@ -261,6 +267,8 @@ func (k *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
 	return s
 }
 
+// readRequest handles a read by thread t from the accepted socket s. It starts a new request or continues the current
+// one. arrived is when the data arrived, and known reports whether that time is reliable.
 func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e *tracepoint.Event) {
 	switch {
 	case s.stream() && s.other != nil && s.other.node != s.node:
@@ -275,7 +283,8 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 	r := s.request
 	overlapped := r != nil && r.end-arrived > minMessageGap
 	if r != nil && r.awaitsReply() && known && arrived-r.lastRead > minMessageGap {
-		// The previous message needed no reply, or was only the start of this one, or will be answered out of order.
+		// The previous message needed no reply, or was only the start of this message, or will be answered out of
+		// order.
 		overlapped = true
 		s.countOutOfOrder()
 		r.counted = false
@@ -286,7 +295,7 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 			r.markDrained(k.now)
 		}
 		s.countExchange()
-		// The kernel notes the arrival on a new socket only while tracing is on.
+		// The kernel records the arrival of data on a new socket only while tracing is on.
 		counted := (s.arrivedTraced && s.unreadSince != 0) ||
 			(s.unreadSince == 0 && known && (s.reader == nil || k.tracing()))
 		r = &request{
@@ -309,6 +318,7 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 	t.switchTo(r, k.now)
 }
 
+// writeReply handles a write by thread t to the accepted socket s, which is all or part of a reply.
 func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 	r := s.request
 	t.lastServed = s
@@ -333,9 +343,9 @@ func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 	r.recordWrite(flags, k.now)
 }
 
-// inferStalledRequest returns a request for the reply that t writes, if the real request began while tracing was paused
-// and has lasted long since. Otherwise it returns nil. A stall that stops all clients of a busy server nearly always
-// begins during a pause.
+// inferStalledRequest creates a request for the reply that t is writing, if the real request began while tracing was
+// paused and has lasted long since. Otherwise it returns nil. This case matters because a stall that stops all clients
+// of a busy server nearly always begins while tracing is paused.
 func (k *Tracker) inferStalledRequest(s *socket, t *thread) *request {
 	s.missedEvents = false
 	from := k.lastWindow().from
@@ -350,8 +360,9 @@ func (k *Tracker) inferStalledRequest(s *socket, t *thread) *request {
 	return s.request
 }
 
-// adoptCall assigns to r the call whose reply was read just before r was answered. The thread that made the call may
-// have held no request then, or may have read several at once.
+// adoptCall makes r the parent of c, the call whose reply was read just before r was answered. The parent can be
+// missing or wrong, because the thread that made the call may have had no current request then, or may have read
+// several requests at once.
 func (r *request) adoptCall(c *call) {
 	if c.parent == r || c.start < r.firstRead || c.socket.stream() {
 		return
@@ -378,7 +389,7 @@ func (k *Tracker) startCall(s *socket, t *thread) *call {
 	return c
 }
 
-// resumeCaller makes t continue with the request for which the call c was made.
+// resumeParentRequest makes t continue with the request for which the call c was made.
 func (t *thread) resumeCaller(c *call, now int64) {
 	switch {
 	case c.parent != nil && !c.parent.summed && !c.parent.lost && (c.caller == t || t.multiplexes):
@@ -388,6 +399,7 @@ func (t *thread) resumeCaller(c *call, now int64) {
 	}
 }
 
+// writeCall handles a write by thread t to the outgoing socket s. It starts a new call or continues the current one.
 func (k *Tracker) writeCall(s *socket, t *thread, flags tracepoint.Flags) {
 	c := s.call
 	switch {
@@ -410,6 +422,7 @@ func (k *Tracker) writeCall(s *socket, t *thread, flags tracepoint.Flags) {
 	c.recordWrite(flags, k.now)
 }
 
+// readReply handles a read by thread t from the outgoing socket s, which is all or part of the reply to a call.
 func (k *Tracker) readReply(s *socket, t *thread, arrived int64) {
 	t.recordSocketWakeup(byReply, s, arrived)
 	t.pendingCall = nil
@@ -450,7 +463,7 @@ func (k *Tracker) resetSocket(s *socket) {
 	if x := s.latestExchange(); x != nil && (x.awaitsReply() || x.unsent.to == never) {
 		x.lost = true
 	}
-	// a socket with few exchanges may be a subscriber, whose messages are not replies
+	// A socket with few exchanges may belong to a subscriber, whose messages are not replies.
 	s.missedEvents = s.exchanges > 2 && !s.stream()
 	s.request = nil
 	s.call = nil

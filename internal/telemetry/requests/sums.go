@@ -9,16 +9,17 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// Bounds of a sample.
+// These constants limit the size of a sample.
 const (
 	lowestBucket = int64(250 * time.Microsecond)
 	maxGroups    = 64 // beyond this many groups, callers and peers are recorded without their address
-	maxParts     = 12 // beyond this many parts, the waker's name and the peer's address are dropped
+	maxParts     = 12 // beyond this many parts, the waking thread's name and the peer's address are dropped
 	maxSteps     = 12
 	maxCallees   = 3
 	maxDepth     = 5
 )
 
+// A node is a traced node, with its statistics for the current interval.
 type node struct {
 	name string
 	intervalSums
@@ -33,7 +34,7 @@ type intervalSums struct {
 	slowest, costliest topRequest
 }
 
-// A topRequest holds the request with the highest value so far.
+// A topRequest tracks the request with the highest value, such as latency or CPU time, among those seen so far.
 type topRequest struct {
 	request *request
 	value   int64
@@ -47,10 +48,10 @@ func (best *topRequest) offer(r *request, value int64) {
 
 func newIntervalSums() intervalSums { return intervalSums{cpu: map[string]int64{}} }
 
-// servedGroups holds requests summed by port, caller and latency bucket.
+// requestGroups holds the totals of requests, grouped by port, caller and latency bucket.
 type servedGroups []run.Served
 
-// groupFor returns the group for a request of the given age on a socket, and creates it if necessary.
+// findOrAddGroup returns the group for a request of the given age on a socket, and creates the group if necessary.
 func (all *servedGroups) groupFor(s *socket, age int64) *run.Served {
 	below := lowestBucket
 	for below <= age {
@@ -91,6 +92,7 @@ func boolToInt(b bool) int64 {
 	return 0
 }
 
+// addPart adds the time of p to the part with the same state and details, or appends p if there is no such part.
 func addPart(parts []run.RequestPart, p *run.RequestPart) []run.RequestPart {
 	for i := range parts {
 		if sum := &parts[i]; sum.RequestWait == p.RequestWait {
@@ -104,7 +106,7 @@ func addPart(parts []run.RequestPart, p *run.RequestPart) []run.RequestPart {
 	return append(parts, *p)
 }
 
-// condensed sorts each group's parts by time, and drops the details of small parts.
+// condense sorts each group's parts by time, drops the details of small parts, and returns the groups.
 func (all servedGroups) condensed() []run.Served {
 	longest := func(a, b run.RequestPart) int { return cmp.Compare(b.NS, a.NS) }
 	for i, g := range all {
@@ -127,7 +129,8 @@ func (all servedGroups) condensed() []run.Served {
 	return all
 }
 
-// sumRequests sums the requests up to end, and returns the start of the oldest one that remains.
+// sumRequests adds the requests up to the time end to their nodes' totals. It returns the start time of the oldest
+// request that is still unfinished.
 func (k *Tracker) sumRequests(end int64) (oldest int64) {
 	oldest = end
 	k.requests = slices.DeleteFunc(k.requests, func(r *request) bool {
@@ -162,14 +165,17 @@ func (r *request) replyMayContinue(now int64) bool {
 		t.lastSpan().in != tracepoint.InFutex && now-r.end < timelineRetention
 }
 
+// sumUnfinishedRequest adds the time that an unfinished request spent in the current interval to its node's totals.
 func (k *Tracker) sumOpen(r *request, end int64) {
-	// Closing a Unix socket causes no event, so a request on one may be gone unless a thread holds it.
+	// Closing a Unix socket causes no event, so a request on such a socket may be gone unless a thread is working on
+	// it.
 	gone := r.socket.protocol == tracepoint.OverUnix && r.awaitsReply() && r.reader.current != r
 	if r.counted && r.start < end && r.finishTime() > end && !gone {
 		r.socket.node.open.add(r, end-r.start, k.explain(r, max(r.start, k.lastFlush), end))
 	}
 }
 
+// sumFinishedRequest adds a finished request to its node's totals.
 func (k *Tracker) sumServed(r *request) {
 	n := r.socket.node
 	steps := k.explain(r, r.start, r.finishTime())
@@ -187,6 +193,7 @@ func (k *Tracker) sumServed(r *request) {
 	n.costliest.offer(r, cpu)
 }
 
+// sumCalls adds the outgoing calls that finished by the time end to their nodes' totals.
 func (k *Tracker) sumCalls(end int64) {
 	k.calls = slices.DeleteFunc(k.calls, func(c *call) bool {
 		if c.lost || !c.counted || (c.end == 0 && c.socket.call != c) {
@@ -216,6 +223,7 @@ func (k *Tracker) sumCalls(end int64) {
 	})
 }
 
+// callTotalsFor returns the totals of the node's calls to the peer of s, and creates them if necessary.
 func (n *node) callsTo(s *socket) *run.Calls {
 	peer := s.peer
 	if len(n.calls) >= maxGroups {
@@ -230,6 +238,7 @@ func (n *node) callsTo(s *socket) *run.Calls {
 	return &n.calls[len(n.calls)-1]
 }
 
+// sumCPU adds the on-CPU time of t between the last flush and end, while tracing was on, to its node's totals.
 func (k *Tracker) sumCPU(t *thread, end int64) {
 	var ns int64
 	for i := max(t.spanIndexAt(k.lastFlush), 0); i < len(t.spans); i++ {
@@ -256,7 +265,8 @@ func (k *Tracker) sample(n *node, end int64) run.RequestSample {
 	return s
 }
 
-// waterfall returns the steps of a finished request and, recursively, of the requests that its longest calls caused.
+// buildSlowRequest returns the timeline of a finished request and, recursively, of the requests that its longest calls
+// caused.
 func (k *Tracker) waterfall(r *request, depth int) run.SlowRequest {
 	s := r.socket
 	slow := run.SlowRequest{
@@ -278,8 +288,8 @@ func (k *Tracker) waterfall(r *request, depth int) run.SlowRequest {
 	return slow
 }
 
-// mergeSteps returns a copy of steps. If there are more than maxSteps, it merges those with the same state. Short steps
-// lose their details.
+// mergeSteps returns a copy of steps in which short steps have lost their details. If there are more than
+// maxSlowRequestSteps steps, it also merges the steps that have the same state.
 func mergeSteps(steps []step, total int64) (result []step) {
 	for i, s := range steps {
 		if s.NS < total/100 && s.State != run.StatePeer {

@@ -10,7 +10,7 @@ import (
 
 // A thread holds the scheduling timeline of a traced thread, and the request that it works on.
 type thread struct {
-	node     *node // nil for a waker that belongs to no node
+	node     *node // nil for a waking thread that belongs to no node
 	pid      uint32
 	name     string
 	parent   *thread // the thread that forked this one; nil if the fork was not traced
@@ -18,19 +18,23 @@ type thread struct {
 	exited   bool
 	spans    []span // the timeline; never empty, and each span lasts until the next begins
 
-	current        *request // held from a read until the thread turns to another socket, or sleeps after the reply
-	lastServed     *socket  // the accepted socket that the thread used last
-	lastReply      int64    // when the thread last wrote to an accepted socket
-	lastReadSocket *socket  // the socket that the thread read last; nil if it has slept since
-	pendingCall    *call    // the thread's last call; nil once it reads or replies
-	lockFutex      uint32   // the futex on which a thread serving another request last woke this one
-	sleeps         int      // number of sleeps so far
-	wokenOnCPU     bool     // the thread was woken while still on the CPU, so its next sleep may not be a real one
+	// currentRequest is the request that the thread works on. It is set by a read, and lasts until the thread turns to
+	// another socket or sleeps after the reply.
+	current        *request
+	lastServed     *socket // the accepted socket that the thread used last
+	lastReply      int64   // when the thread last wrote to an accepted socket
+	lastReadSocket *socket // the socket that the thread read last; nil if it has slept since
+	pendingCall    *call   // the thread's last outgoing call; nil once the thread reads or replies
+	// lockFutex is the futex on which this thread last slept when a thread that served another request woke it. Such a
+	// futex is taken to be a lock.
+	lockFutex  uint32
+	sleeps     int  // number of sleeps so far
+	wokenOnCPU bool // the thread was woken while still on the CPU, so its next sleep may not be a real one
 
-	hasWritten  bool // the thread has written to a socket
-	usesEpoll   bool // the thread has slept in epoll
-	multiplexes bool // the thread sleeps with requests unanswered, as an event loop does
-	handsOff    bool // the thread has worked on the same request as another thread
+	hasWritten  bool // whether the thread has written to a socket
+	usesEpoll   bool // whether the thread has slept in epoll
+	multiplexes bool // whether the thread sleeps with requests unanswered, as an event loop does
+	handsOff    bool // whether the thread has worked on the same request as another thread
 }
 
 type threadState uint8
@@ -48,7 +52,7 @@ type span struct {
 	from  int64
 	futex uint32 // low 32 bits of the address of the futex that the thread sleeps on
 	state threadState
-	// in is the kind of wait that the thread sleeps in.
+	// waitKind is the kind of wait that the thread sleeps in.
 	in tracepoint.Wait
 	wakeup
 }
@@ -65,8 +69,8 @@ type wakeCause uint8
 const (
 	byTimer   wakeCause = iota + 1
 	byThread            // woken by the thread in wakeup.waker
-	byRequest           // like byThread, but the waker was serving another request
-	byReply             // a reply arrived on wakeup.socket, which the causes below also set
+	byRequest           // like wokenByThread, but the waker was serving another request
+	byReply             // a reply arrived on wakeup.socket; the causes below also set that field
 	byNoReply
 	byConnect
 	byRelay
@@ -76,7 +80,8 @@ const (
 
 const (
 	maxSpans = 1 << 16
-	// maxRecheckTime is the longest CPU time between two sleeps for them to count as one wait with a timeout.
+	// maxRecheckTime is the longest time that a thread may run between two sleeps for them to count as one wait that is
+	// retried after a timeout.
 	maxRecheckTime = int64(500 * time.Microsecond)
 )
 
@@ -95,7 +100,8 @@ func (t *thread) spanEnd(i int) int64 {
 	return never
 }
 
-// sleepBefore returns the index of the last sleep before span i, or -1 if there is none among the 16 spans before it.
+// lastSleepIndexBefore returns the index of the last sleep before span i, or -1 if there is none among the 16 spans
+// before it.
 func (t *thread) sleepBefore(i int) int {
 	for j := i - 1; j >= max(i-16, 0) && t.spans[j].state != unknown; j-- {
 		if t.spans[j].state == asleep {
@@ -111,15 +117,15 @@ func (t *thread) enterState(s threadState, now int64) {
 	}
 }
 
-// trim drops the spans that ended before a time, once they make up half of the timeline.
+// trimSpans drops the spans that ended before a time, once they make up half of the timeline.
 func (t *thread) trim(before int64) {
 	if old := max(t.spanIndexAt(before), len(t.spans)-maxSpans); old > 0 && old >= len(t.spans)/2 {
 		t.spans = append(make([]span, 0, 2*(len(t.spans)-old)), t.spans[old:]...)
 	}
 }
 
-// clearIfEnded drops the references of a thread that ended before a time, and reports whether it did. A chain of wakers
-// would otherwise keep every thread in memory.
+// clearIfEnded drops the references held by a thread that ended before the given time, and reports whether it did so.
+// Otherwise the references from each thread to its wakers would keep every thread in memory.
 func (t *thread) clearIfEnded(before int64) bool {
 	if t.lastSpan().from > before {
 		return false
@@ -168,7 +174,7 @@ func (k *Tracker) onThread(e *tracepoint.Event) {
 	case tracepoint.Slept:
 		k.onSleep(t, e)
 	case tracepoint.Woken:
-		// the thread has slept since the tracing window began
+		// A thread whose state is unknown has been asleep since tracing was last resumed.
 		if last := t.lastSpan(); last.state == unknown && k.tracing() {
 			t.spans = append(t.spans, span{from: max(last.from, k.lastWindow().from), state: asleep, in: e.In})
 		}
@@ -213,7 +219,7 @@ func (k *Tracker) resetThread(t *thread) {
 func (k *Tracker) onSleep(t *thread, e *tracepoint.Event) {
 	s := span{from: k.now, state: asleep, in: e.In, futex: uint32(e.Arg)}
 	if c := t.pendingCall; c != nil && c.end == 0 && s.waitsForSocket() && s.in != tracepoint.InEpoll {
-		// otherwise the thread may be an event loop that uses poll
+		// The sleep counts as a wait for the call's reply, unless the thread may be an event loop that uses poll.
 		if !t.multiplexes || t.handsOff || c.socket.protocol == tracepoint.OverUDP {
 			s.wakeup = wakeup{cause: byNoReply, socket: c.socket}
 		}
@@ -227,7 +233,7 @@ func (k *Tracker) onSleep(t *thread, e *tracepoint.Event) {
 	}
 }
 
-// wakeupOf returns what woke t, as far as that is known before t reads a socket.
+// inferWakeup returns what woke t, as far as that is known before t reads a socket.
 func (k *Tracker) wakeupOf(t *thread, e *tracepoint.Event) wakeup {
 	waker := k.threads[e.Other]
 	switch {
@@ -243,7 +249,8 @@ func (k *Tracker) wakeupOf(t *thread, e *tracepoint.Event) wakeup {
 	r := waker.current
 	serves := (r != nil && r != t.current && !r.socket.stream()) ||
 		(r == nil && !waker.multiplexes && waker.lastServed != nil && waker.lastServed.missedEvents)
-	// A thread that only reads, and wakes threads that already hold a request, is relaying acknowledgements.
+	// A thread that only reads, and that wakes threads which are already working on a request, is relaying
+	// acknowledgements.
 	acknowledges := !waker.hasWritten && waker.handsOff && t.current != nil && t.current.awaitsReply()
 	if s := waker.lastReadSocket; s != nil && (acknowledges || (!serves && (!s.accepted || !waker.multiplexes))) {
 		return wakeup{cause: byRelay, socket: s}
@@ -255,7 +262,7 @@ func (k *Tracker) wakeupOf(t *thread, e *tracepoint.Event) wakeup {
 }
 
 // endSleep records what ended the current sleep. A wait with a timeout is a series of sleeps, so the last waker is
-// recorded for all of them.
+// recorded for all the sleeps of the series.
 func (t *thread) endSleep(by wakeup) {
 	last := t.lastSpan()
 	last.wakeup = by
@@ -283,14 +290,14 @@ func (t *thread) endSleep(by wakeup) {
 		if timedOut && s.in == last.in && sameFutex(s.futex, last.futex) {
 			s.wakeup = by
 		} else if s.in == last.in || s.in != tracepoint.InFutex {
-			// skip over futex waits, because a deadlock check takes locks of its own
+			// Stop at any other sleep, but skip futex waits, because a deadlock check takes locks of its own.
 			return
 		}
 		i = j
 	}
 }
 
-// sameFutex reports whether two futex addresses are equal or adjacent. glibc's condition variables alternate between
+// isSameFutex reports whether two futex addresses are equal or adjacent. glibc's condition variables alternate between
 // two adjacent words.
 func sameFutex(a, b uint32) bool { return a-b+4 <= 8 }
 
@@ -326,8 +333,8 @@ func (t *thread) switchTo(r *request, now int64) {
 	r.holds = append(r.holds, hold{window{now, never}, t})
 }
 
-// leaveRequest releases the request that t has turned away from. If the request is unanswered, the hold is taken to
-// have ended when t first waited for new work.
+// leaveRequest ends t's work on its current request, because t has turned to other work. If the request is unanswered,
+// the work is taken to have ended when t first waited for new work.
 func (t *thread) leaveRequest(now int64) {
 	if r := t.current; r != nil && r.awaitsReply() && !r.summed {
 		for i := max(t.spanIndexAt(r.holds[len(r.holds)-1].from), 0); i < len(t.spans); i++ {
@@ -341,8 +348,8 @@ func (t *thread) leaveRequest(now int64) {
 	t.release(now)
 }
 
-// release ends the thread's hold on its request. A request is current in at most one thread, and its last hold belongs
-// to that thread.
+// releaseRequest ends the thread's hold on its current request. A request is the current request of at most one thread,
+// and the request's last hold belongs to that thread.
 func (t *thread) release(at int64) {
 	if r := t.current; r != nil && !r.summed {
 		r.holds[len(r.holds)-1].to = at

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/telemetry/cost"
 )
 
-// A Node is a group of processes.
+// A Node is a named group of processes whose requests are traced.
 type Node struct {
 	Name string
 	Pids func() ([]int, error)
@@ -21,18 +21,18 @@ type Node struct {
 
 const (
 	sampleInterval = int64(250 * time.Millisecond)
-	// readInterval is the time between reads of the kernel's events. A pause of tracing ends at a read, so the interval
-	// is not a round number, to avoid aliasing between the tracing windows and the nodes' timers.
+	// readInterval is the time between reads of the kernel's events. Paused tracing resumes at a read, so the interval
+	// is not a round number, to avoid aliasing between the traced periods and the nodes' timers.
 	readInterval = 83 * time.Millisecond
 	// earlyReadDelay is the time until the next read just after the BPF programs were reattached, so that they can be
 	// detached again as soon as possible.
 	earlyReadDelay = 15 * time.Millisecond
-	// steadyAfter is the time without a pause after which the load is taken to fit the event budget. One read for each
-	// sample is then enough.
+	// slowReadsAfter is the time without a pause of tracing after which the load is assumed to fit the kernel's event
+	// budget. One read for each sample is then enough.
 	steadyAfter = time.Second
 )
 
-// A Tracer feeds a [Tracker] from the kernel.
+// A Tracer reads socket and scheduler events from the kernel and passes them to a [Tracker].
 type Tracer struct {
 	mu      sync.Mutex // guards events and tracker; never held while samples are emitted
 	events  *tracepoint.Events
@@ -41,7 +41,8 @@ type Tracer struct {
 	lastPaused time.Time // when Run last found tracing paused
 }
 
-// Open loads the BPF programs, which is too slow to do while measuring. The error matches [errors.ErrUnsupported].
+// Open loads the BPF programs. Loading is slow, so call Open before measuring. Any error matches
+// [errors.ErrUnsupported].
 func Open() (*Tracer, error) {
 	events, err := tracepoint.OpenEvents()
 	if err != nil {
@@ -110,8 +111,8 @@ func (t *Tracer) setTracker(k *Tracker) {
 	t.tracker = k
 }
 
-// traceNewProcesses starts tracing the nodes' processes that are not in known, and returns all that are traced. The
-// kernel follows forks by itself, but not a restart or a command that enters a node.
+// traceNewProcesses starts tracing the nodes' processes that are not in known, and returns all processes that are
+// traced. The kernel follows forks by itself, but it does not see a restart or a command that enters a node's sandbox.
 func (t *Tracer) traceNewProcesses(nodes []Node, known map[int]bool) map[int]bool {
 	traced := map[int]bool{}
 	for group, n := range nodes {
@@ -146,7 +147,7 @@ func (t *Tracer) readEvents(last bool) (samples []run.RequestSample, err error) 
 	if last {
 		return append(samples, k.Flush(now)...), nil
 	}
-	return samples, t.events.Renew(k.Add) // renew last, so that a tracing window does not begin with the work above
+	return samples, t.events.Renew(k.Add) // renew last, so that the work above is not part of a traced period
 }
 
 // earlyReadTimer returns a timer for an early read, or nil if none is needed.

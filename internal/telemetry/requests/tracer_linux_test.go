@@ -40,7 +40,8 @@ func processTree(pid int) []int {
 	return pids
 }
 
-// server starts testdata/server.py.
+// startServer starts testdata/server.py. name is the server's concurrency model and the kind of wait, separated by a
+// space.
 func server(t *testing.T, name, peer string) (n Node, port string) {
 	model, kind, _ := strings.Cut(name, " ")
 	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-S", "testdata/server.py", model, kind, peer)

@@ -19,19 +19,21 @@ import (
 const (
 	never = math.MaxInt64
 
-	// Lag is how long after its end an interval can be summed up. By then, a reply is assumed to be complete.
+	// Lag is how long after its end an interval can be turned into samples. By then, a reply is assumed to be complete.
 	Lag = 100 * time.Millisecond
 	// minMessageGap is the minimum time between two messages. Reads or writes that are closer together count as parts
 	// of one message.
 	minMessageGap = int64(time.Millisecond)
 
-	// history kept before the oldest request, for requests still in an accept queue
+	// timelineRetention is how much of each thread's timeline is kept before the start of the oldest request. Requests
+	// that are still in an accept queue need that history.
 	timelineRetention = int64(5 * time.Second)
-	// idle sockets and threads are dropped after this; only TCP reports every close
+	// idleRetention is the time after which idle sockets and threads are dropped. It is needed because only TCP sockets
+	// report every close.
 	idleRetention = int64(time.Minute)
 )
 
-// A Tracker follows the requests of nodes. Only one goroutine may use it.
+// A Tracker reconstructs the requests of nodes from kernel events. Only one goroutine may use it.
 type Tracker struct {
 	nodes []*node // indexed by the group number in events
 	names map[netip.Addr]string
@@ -42,16 +44,17 @@ type Tracker struct {
 	sockets        map[uint64]*socket
 	socketsByAddr  map[connKey]*socket // TCP sockets by their addresses
 
-	requests []*request // requests that have not been summed yet
-	calls    []*call    // calls that have not been summed yet
+	requests []*request // requests that have not been added to a sample yet
+	calls    []*call    // calls that have not been added to a sample yet
 
 	now       int64 // time of the latest event; never decreases
 	lastDrop  int64 // events before this time may be missing
 	lastFlush int64
 	windows   []window // intervals since the last flush in which tracing was on; never empty
-	steps     []step   // reused by explain
+	steps     []step   // a buffer that splitIntoSteps reuses
 }
 
+// A timeRange is an interval of the raw monotonic clock, in ns.
 type window struct{ from, to int64 }
 
 // NewTracker returns a tracker whose first interval begins at start. names maps each known address to its node's name.
@@ -109,7 +112,7 @@ func (k *Tracker) tracedTime(from, to int64) (ns int64) {
 	return ns
 }
 
-// windowIsShort reports whether the latest tracing window is so short, so far, that the nodes must be very busy.
+// isTracingWindowShort reports whether the latest period of tracing has been so short that the nodes must be very busy.
 func (k *Tracker) windowIsShort(now int64) bool {
 	w := k.lastWindow()
 	return min(w.to, now)-w.from < int64(100*time.Millisecond)
@@ -130,8 +133,8 @@ func (k *Tracker) hasPendingExchange(now int64) bool {
 	return false
 }
 
-// Holds reports whether a thread holds an unanswered request. known is false if the thread is not being traced, or if
-// its process serves no requests or passes them between threads.
+// Holds reports whether a thread is working on an unanswered request. known is false if the thread is not being traced,
+// or if its process serves no requests or passes them between threads.
 func (k *Tracker) Holds(tid int) (holds, known bool) {
 	t := k.threads[uint32(tid)]
 	if t == nil || t.lastSpan().state == unknown {

@@ -36,8 +36,8 @@ func sumServedParts(samples []run.RequestSample) (parts map[string]time.Duration
 	return parts, n
 }
 
-// A script feeds synthetic events to a Tracker. Sockets below 10 are accepted sockets, and the peer of socket N is
-// 10.0.0.N:80.
+// An eventScript feeds synthetic events to a Tracker. Sockets below 10 are accepted sockets, and the peer of socket N
+// is 10.0.0.N:80.
 type script struct {
 	*Tracker
 	time    int64
