@@ -1,6 +1,6 @@
-// Package delaytrace reads recorded delays: lists, tables that a spreadsheet or a script wrote, fio's latency logs and
-// the output of ping. It reads recorded bandwidths by the same rules. Where a file can be read in two ways, it returns
-// an error that names the line and the option.
+// Package delaytrace reads files of recorded delays: plain lists, tables that a spreadsheet or a script wrote, fio's
+// latency logs and the output of ping. It reads recorded bandwidths by the same rules. If a file is ambiguous, it
+// returns an error that names the line and the option that resolves the ambiguity.
 package delaytrace
 
 import (
@@ -15,18 +15,19 @@ import (
 	"unicode/utf8"
 )
 
-// Options resolve what a file leaves ambiguous. They are named like the fault's parameters; "" means detect.
+// Options resolve ambiguities in a file. The fields are named like the fault's parameters. An empty field is detected
+// from the file.
 type Options struct {
 	Unit    string // unit of bare numbers: ns, us, ms or s, or a bit rate
-	Column  string // a name from the header, a number from 1, or "all" for every cell
-	Decimal string // "point" or "comma"
+	Column  string // the column to read: a name from the header, a number from 1, or "all" for every cell
+	Decimal string // the decimal separator: "point" or "comma"
 }
 
 // A Trace holds the delays of a file, in file order.
 type Trace struct {
 	Delays []time.Duration
 	Lines  []int  // line number of each delay, from 1
-	Source string // part of the file that was read, such as "column 2"; "" if there is only one
+	Source string // the part of the file that was read, such as "column 2"; "" if there was no choice
 }
 
 // An Error reports a line that cannot be parsed.
@@ -45,7 +46,7 @@ type line struct {
 	text string
 }
 
-// Read reads the contents of the file called name. Its error is an [*Error].
+// Read parses data, the contents of the file called name, as a trace of delays. Any error is an [*Error].
 func Read(name string, data []byte, o Options) (Trace, error) {
 	lines := contentLines(data)
 	var t Trace
@@ -72,8 +73,8 @@ func (t *Trace) add(d time.Duration, line int) {
 	t.Lines = append(t.Lines, line)
 }
 
-// contentLines returns the lines of data without comments and empty lines. It accepts any line ending, and decodes
-// UTF-8, UTF-16 with a byte order mark, or else Latin-1.
+// decodeContentLines returns the lines of data without comments and empty lines. It accepts any line ending, and
+// decodes UTF-8, UTF-16 with a byte order mark, or else Latin-1.
 func contentLines(data []byte) (out []line) {
 	var text string
 	switch {

@@ -74,7 +74,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// Each error must name its line, and the options that its hint suggests must make the file readable.
+// Each error must name its line, and the options that the error's hint suggests must make the file readable.
 func TestReadErrorsNameLineAndRemedy(t *testing.T) {
 	for _, tt := range []struct {
 		name, text string

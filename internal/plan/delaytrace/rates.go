@@ -22,8 +22,8 @@ const (
 	maxBitsPerSecond = 1e15
 )
 
-// ReadRates reads a recorded bandwidth: rows of time and rate, or Mahimahi's format. source describes what was read.
-// Its error is an [*Error].
+// ReadRates parses data, the contents of the file called name, as a bandwidth trace: rows of time and rate, or the
+// format of the Mahimahi network emulator. source describes which part of the file was read. Any error is an [*Error].
 func ReadRates(name string, data []byte, o Options) (t plan.RateTrace, source string, _ error) {
 	lines := contentLines(data)
 	notInteger := func(l line) bool { return !integerPattern.MatchString(strings.TrimSpace(l.text)) }
@@ -177,7 +177,7 @@ func averageIntoSteps(times []time.Duration, rates []float64) (t plan.RateTrace)
 	return t
 }
 
-// clockLayouts are the accepted formats of dates and times of day. Formats in which the order of day and month is
+// timestampLayouts are the accepted formats of dates and times of day. Formats in which the order of day and month is
 // ambiguous are left out.
 var clockLayouts = []string{
 	time.RFC3339, "2006-01-02T15:04:05", time.DateTime, "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04",
@@ -199,8 +199,8 @@ var unixUnits = map[int]string{13: "ms", 16: "us", 19: "ns"}
 // serialDate matches a present-day date as spreadsheets store it: as the number of days since 1900.
 var serialDate = regexp.MustCompile(`^[3-5][0-9]{4}([.,][0-9]+)?$`)
 
-// times returns the times in a column, relative to its first row. If the file does not name their unit, assumed
-// describes the unit that was used.
+// parseTimeColumn returns the times in a column, relative to its first row. If the file does not name their unit,
+// assumed describes the unit that was used.
 func (t table) times(column int, o Options) (times []time.Duration, assumed string, _ *Error) {
 	cells := t.cellsOf(column)
 	mark, err := decimalMark(cells, t.delimiter, o.Decimal)
@@ -249,7 +249,7 @@ func (t table) times(column int, o Options) (times []time.Duration, assumed stri
 	return times, assumed, nil
 }
 
-// rates returns a column's rates in bit/s.
+// parseRateColumn returns a column's rates in bit/s.
 func (t table) rates(column int, o Options) ([]float64, *Error) {
 	_, named := cutRateUnit(t.header.at(column))
 	_, option := cutRateUnit(o.Unit)

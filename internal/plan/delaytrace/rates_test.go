@@ -48,7 +48,8 @@ func TestReadRates(t *testing.T) {
 	}
 }
 
-// FuzzReadRates checks that a plan can store each trace that is read, and that each step is active at its time.
+// FuzzReadRates checks that each trace that ReadRates returns survives formatting and parsing, and that each of its
+// steps is active again one period later.
 func FuzzReadRates(f *testing.F) {
 	for _, tt := range rateFiles {
 		f.Add(tt.text, tt.o.Unit)

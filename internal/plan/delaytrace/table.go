@@ -149,8 +149,8 @@ func parseTable(lines []line, delimiter string) table {
 	return t
 }
 
-// hasValues reports whether r is a data row and not a title. A number in the middle of a line of words does not make it
-// a data row.
+// isDataRow reports whether r is a data row and not a title. A number in the middle of a line of words does not make
+// the line a data row.
 func (t table) hasValues(r row, text string) bool {
 	if t.delimiter == "" || !strings.Contains(text, t.delimiter) {
 		return startsAsValue.MatchString(r.at(0)) || (len(r.cells) == 2 && numberWithUnit.MatchString(r.at(1)) &&
@@ -224,8 +224,8 @@ func (t table) isFio() bool {
 		slices.Contains([]string{"0", "1", "2", "3"}, c[2])
 }
 
-// checkFioName returns an error unless the file name identifies a fio latency log. The name is all that distinguishes
-// such a log from fio's other logs.
+// checkFioName returns an error unless the file name identifies a fio latency log. Only the name distinguishes such a
+// log from fio's other logs.
 func checkFioName(name string, line int) *Error {
 	has := func(words ...string) bool {
 		return slices.ContainsFunc(wordsOf(filepath.Base(name)),
@@ -253,7 +253,8 @@ func isDelayColumn(name string) bool {
 	return slices.ContainsFunc(wordsOf(name), delayWord.MatchString)
 }
 
-// delayCells returns the cells that hold the delays, the name of their column, and their [Trace.Source].
+// selectDelayCells returns the cells that hold the delays, the name of their column, and their [Trace.Source]. want is
+// the value of [Options.Column].
 func (t table) delayCells(want string) (cells []cell, title, source string, err *Error) {
 	if want == "all" || (want == "" && len(t.rows) == 1 && len(t.header.cells) <= 1) {
 		for _, r := range t.rows {
@@ -292,8 +293,8 @@ func (t table) cellsOf(column int) (cells []cell) {
 	return cells
 }
 
-// usedColumns returns the indexes of the non-empty columns, and drops a header that is only a title. hint is appended
-// to the hint of the error for a row with too many columns.
+// findUsedColumns returns the indexes of the non-empty columns. It clears t's header if the header is only a title. If
+// a row has too many columns, it returns an error, and appends hint to that error's hint.
 func (t *table) usedColumns(hint string) (used []int, _ *Error) {
 	width := len(t.rows[0].cells)
 	if len(t.header.cells) > 1 {
@@ -319,7 +320,8 @@ func (t *table) usedColumns(hint string) (used []int, _ *Error) {
 	return used, nil
 }
 
-// rejectSummaryRows returns an error if a row summarizes the others, such as a total or a mean.
+// rejectSummaryRows returns an error if a row summarizes the others, such as a total or a mean. noun names the recorded
+// quantity in the error.
 func (t table) rejectSummaryRows(noun string) *Error {
 	for _, r := range t.rows {
 		if i := slices.IndexFunc(r.cells, summaryLabel.MatchString); i >= 0 {
@@ -339,8 +341,8 @@ func (t table) unitConflictError(title, unit string) *Error {
 	}
 }
 
-// selectColumn returns the index of the column that want names or numbers. If want is empty, it returns the only used
-// column, or else the only one whose name satisfies matches. noun describes the column in errors.
+// selectColumn returns the index of the column whose name or number is want. If want is empty, it returns the only used
+// column, or else the only column whose name satisfies matches. noun describes the column in errors.
 func (t table) selectColumn(want string, used []int, noun string, matches func(name string) bool) (int, *Error) {
 	var found []int
 	var names []string

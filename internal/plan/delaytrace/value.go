@@ -19,7 +19,7 @@ var units = map[string]time.Duration{
 	"s": time.Second, "sec": time.Second, "second": time.Second,
 }
 
-// unitNamed returns the unit of that name, or 0.
+// lookupTimeUnit returns the duration of the time unit with the given name, or 0 if there is no such unit.
 func unitNamed(name string) time.Duration {
 	name = strings.ToLower(name)
 	if u, ok := units[name]; ok || len(name) <= 3 {
@@ -50,20 +50,20 @@ var (
 	numberWithUnit = regexp.MustCompile(`^([+-]?[.,]?[0-9](?:[0-9.,]|['’ \x{a0}\x{202f}][0-9]{3})*(?:[eE][+-]?[0-9]+)?)` +
 		`[ \x{a0}\x{202f}]*(\pL*)$`)
 	digitGroupRemover = strings.NewReplacer("'", "", "’", "", " ", "", "\u00a0", "", "\u202f", "")
-	// groupedBy holds, for the comma and for the point, a pattern of the numbers in which that character can be the
-	// thousands separator.
+	// thousandsPatterns maps the comma and the point each to a pattern that matches the numbers in which that character
+	// can be the thousands separator.
 	groupedBy = map[string]*regexp.Regexp{
 		",": regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`),
 		".": regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}(\.[0-9]{3})+(,[0-9]*)?$`),
 	}
 	otherMark = map[string]string{",": ".", ".": ","}
-	// startsAsValue matches a cell that is meant to be a value, even if the value is invalid.
+	// valueStartPattern matches a cell that is meant to be a value, even if the value is invalid.
 	startsAsValue = regexp.MustCompile(`^[-+−<>~]?[.,]?[0-9]|^#[A-Z]|^(?i:nan|n/a|null|inf)$`)
 )
 
-// decimalMark returns the decimal mark of a column, "." or ",". A number such as 1,234 is ambiguous, and the first such
-// cell is an error unless another cell reveals the mark. 1.234 counts as ambiguous only in files delimited by
-// semicolons, which come from locales where the point separates thousands.
+// detectDecimalMark returns the decimal separator of a column, "." or ",". A number such as 1,234 is ambiguous, and the
+// first such cell is an error unless another cell reveals the separator. 1.234 counts as ambiguous only in files
+// delimited by semicolons, which come from locales where the point separates thousands.
 func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
 	switch option {
 	case "comma":
@@ -101,7 +101,8 @@ func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
 	return ".", nil
 }
 
-// parseCell parses a delay. unit applies to a bare number; it is 0 if no unit is known.
+// parseCell parses a cell as a delay. mark is the decimal separator. unit applies to a number without a unit, and is 0
+// if no unit is known.
 func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) {
 	fail := func(hint, format string, args ...any) (time.Duration, *Error) {
 		return 0, &Error{Line: c.line, Msg: fmt.Sprintf(format, args...), Hint: hint}
@@ -111,7 +112,8 @@ func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) 
 	}
 	m := numberWithUnit.FindStringSubmatch(c.text)
 	if m == nil || (m[2] != "" && unitNamed(m[2]) == 0) {
-		if d, err := time.ParseDuration(c.text); err == nil && d >= 0 && mark == "." { // as in 1m0.5s
+		// accept Go's compound durations, such as 1m0.5s
+		if d, err := time.ParseDuration(c.text); err == nil && d >= 0 && mark == "." {
 			return d, nil
 		}
 		return fail(delayFormatHint+"; a comment starts with #", "%.40q is not a duration", c.text)
