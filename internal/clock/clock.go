@@ -1,21 +1,20 @@
-// Package clock gives every process of one run the same time line.
+// Package clock gives every process of one run the same timeline.
 //
-// Go's monotonic clock is CLOCK_MONOTONIC, which all processes of a host share
-// outside time namespaces. A run's zero is one raw reading of it; each process
-// anchors that reading to its own [time.Now] once and subtracts, so that two
-// processes agree to within the cost of one clock read (well under 1 µs).
+// Go's monotonic clock is CLOCK_MONOTONIC, which all processes of a host share outside time namespaces. A run's time
+// zero is one raw reading of that clock. Each process relates that reading to its own [time.Now] once, and from then on
+// subtracts it. Two processes therefore agree to within the cost of one clock read (well under 1 µs).
 package clock
 
 import "time"
 
-// A Clock measures the time since a run's zero. The zero value is not usable.
+// A Clock measures the time since a run's time zero. The zero value is not usable.
 type Clock struct {
 	anchor time.Time     // reference time, with a monotonic reading
-	offset time.Duration // time since the run's zero at anchor
+	offset time.Duration // time since the run's time zero, at the moment of anchor
 	zero   int64
 }
 
-// At returns the clock whose zero is the raw CLOCK_MONOTONIC reading zero, in ns.
+// At returns the clock whose time zero is the given raw CLOCK_MONOTONIC reading, in ns.
 func At(zero int64) Clock {
 	anchor, raw := readClocks()
 	return Clock{anchor: anchor, offset: time.Duration(raw - zero), zero: zero}
@@ -24,11 +23,12 @@ func At(zero int64) Clock {
 // Raw reads CLOCK_MONOTONIC in ns.
 func Raw() int64 { _, raw := readClocks(); return raw }
 
-// Zero returns the raw CLOCK_MONOTONIC reading of the run's zero, which another process can pass to [At].
+// Zero returns the raw CLOCK_MONOTONIC reading of the run's time zero. Another process can pass it to [At] to get the
+// same clock.
 func (c Clock) Zero() int64 { return c.zero }
 
-// Now returns the time since the run's zero; it is negative before it.
+// Now returns the time since the run's time zero. The result is negative before time zero.
 func (c Clock) Now() time.Duration { return time.Since(c.anchor) + c.offset }
 
-// Time converts a run time to a [time.Time] usable with timers of this process.
+// Time converts a time since the run's time zero to a [time.Time] that this process can use with timers.
 func (c Clock) Time(t time.Duration) time.Time { return c.anchor.Add(t - c.offset) }

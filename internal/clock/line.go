@@ -7,27 +7,28 @@ import (
 	"time"
 )
 
-// Never is the due time of an event that cannot be scheduled yet, for example while a phase is held.
+// Never is the due time of an event that cannot be scheduled yet, for example while the timeline is paused.
 const Never time.Duration = 1 << 61
 
-// A Line is a timeline that maps the times of a plan to clock times. The two are equal until a user holds a phase. The
-// phase's end and everything after it are then postponed until the release.
+// A Line is a timeline that maps the times of a plan to clock times. The two are equal until the user pauses the
+// timeline at the end of a phase with [Line.Hold]. The phase's end and everything after it are then postponed until
+// [Line.Release].
 type Line struct {
 	clock Clock
 
 	mu       sync.Mutex
-	delays   []delay       // the delays that earlier holds added, in order
-	heldFrom time.Duration // the plan time from which on events are postponed, or [Never] if the plan is not held
-	change   chan struct{} // closed and replaced whenever delays or heldFrom changes
+	delays   []delay       // the delays that earlier pauses added, in order
+	heldFrom time.Duration // plan time from which events are postponed; [Never] if not paused
+	change   chan struct{} // closed and replaced whenever delays or pausedFrom changes
 }
 
-// A delay postpones all plan times at or after from by the duration by.
+// A delay postpones all plan times at or after from by the given length.
 type delay struct{ from, by time.Duration }
 
 // NewLine returns the timeline of a plan that starts at the zero of c.
 func NewLine(c Clock) *Line { return &Line{clock: c, heldFrom: Never, change: make(chan struct{})} }
 
-// At returns the clock time at which plan time t is due, or [Never] if a hold postpones t.
+// At returns the clock time at which plan time t is due, or [Never] if the timeline is paused at or before t.
 func (l *Line) At(t time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,7 +51,7 @@ func (l *Line) atLocked(t time.Duration) time.Duration {
 	return sum
 }
 
-// Now returns the current plan time, which stops at the end of a held phase.
+// Now returns the current plan time. While the timeline is paused, the plan time does not advance past the pause.
 func (l *Line) Now() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,14 +65,14 @@ func (l *Line) nowLocked() time.Duration {
 		if now >= after {
 			return min(now-after+d.from, l.heldFrom)
 		}
-		if now >= after-d.by { // the plan was held at this clock time
+		if now >= after-d.by { // the timeline was paused at this clock time
 			return d.from
 		}
 	}
 	return min(now, l.heldFrom)
 }
 
-// Hold postpones the plan from a future time on, until [Line.Release].
+// Hold pauses the timeline: it postpones all plan times from the given future time on, until [Line.Release] is called.
 func (l *Line) Hold(from time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,10 +80,10 @@ func (l *Line) Hold(from time.Duration) {
 	l.notifyChange()
 }
 
-// Release resumes a held plan and returns the added delay.
+// Release resumes a paused timeline and returns the delay that the pause added.
 func (l *Line) Release() time.Duration { return l.ReleaseAt(l.clock.Now()) }
 
-// ReleaseAt is like [Line.Release], but releases the plan as of the past clock time t.
+// ReleaseAt is like [Line.Release], but resumes the timeline as of the past clock time t.
 func (l *Line) ReleaseAt(t time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,8 +105,8 @@ func (l *Line) notifyChange() {
 	l.change = make(chan struct{})
 }
 
-// Wait blocks until a due time and returns true, or false if ctx ends first. It recomputes the due time whenever the
-// line changes.
+// Wait blocks until the clock time that due returns, and then returns true. It returns false if ctx ends first. It
+// calls due again whenever the timeline is paused or resumed.
 func (l *Line) Wait(ctx context.Context, due func() time.Duration) bool {
 	for {
 		l.mu.Lock()
@@ -127,8 +128,8 @@ func (l *Line) Wait(ctx context.Context, due func() time.Duration) bool {
 	}
 }
 
-// Until returns a context that ends at a due time, with the cause [context.DeadlineExceeded]. Its deadline is the due
-// time as currently known.
+// Until returns a context that ends at the clock time that due returns, with the cause [context.DeadlineExceeded]. The
+// context's deadline is the due time as currently known.
 func (l *Line) Until(ctx context.Context, due func() time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {

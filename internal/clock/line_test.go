@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestHoldPostponesOnlyLaterPlanTimes checks that holding a phase postpones its end and everything after it, and leaves
-// earlier times unchanged.
+// Pausing the timeline at the end of a phase must postpone that end and everything after it, and leave earlier times
+// unchanged.
 func TestHoldPostponesOnlyLaterPlanTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s = time.Second
@@ -48,7 +48,7 @@ func TestHoldPostponesOnlyLaterPlanTimes(t *testing.T) {
 		}
 		check("when that came", time.Since(began), 6*s)
 
-		// A phase that is held and then released before its end ends as planned.
+		// If the timeline is resumed before the phase's end, the phase ends as planned.
 		l.Hold(8 * s)
 		time.Sleep(s)
 		check("the delay of a phase that was let go in time", l.Release(), 0)

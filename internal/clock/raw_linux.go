@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readClocks returns simultaneous readings of Go's clock and the raw CLOCK_MONOTONIC. It brackets the raw reading with
-// two readings of Go's clock, and keeps the tightest of five attempts, because a preemption between the readings would
-// skew the whole run.
+// readClocks returns simultaneous readings of Go's clock and the raw CLOCK_MONOTONIC. It takes the raw reading between
+// two readings of Go's clock. Of five attempts it keeps the one with the shortest gap, because a preemption between the
+// readings would skew the whole run.
 func readClocks() (time.Time, int64) {
 	var best time.Time
 	var bestRaw int64
