@@ -10,8 +10,8 @@ import (
 // maxWordLen is the length above which a word is not checked for misspellings.
 const maxWordLen = 64
 
-// synonyms maps the words of other tools to brownout's. Synonyms take precedence over spelling: "set" is closer to
-// "get" than to "put", but means "put".
+// synonyms maps the terms that other tools use to brownout's terms. Synonyms take precedence over spelling: "set" is
+// closer to "get" than to "put", but means "put".
 var synonyms = map[string]string{
 	"set": "put", "write": "put", "writes": "put", "update": "put", "insert": "put", "read": "get", "reads": "get",
 	"del": "delete", "remove": "delete", "compare_and_set": "cas", "compare_and_swap": "cas",
@@ -19,15 +19,16 @@ var synonyms = map[string]string{
 	"latency": "delay", "slow": "delay", "drop": "loss", "bandwidth": "rate", "crash": "kill", "freeze": "pause",
 }
 
-// familySynonyms maps other tools' names for a resource to the first part of a brownout fault name.
+// familySynonyms maps other tools' names for a resource to the first part of a brownout fault name, such as "disk" in
+// "disk.delay".
 var familySynonyms = map[string]string{
 	"io": "disk", "fs": "disk", "file": "disk", "storage": "disk", "network": "net", "link": "net", "packet": "net",
 	"tcp": "net", "mem": "memory", "ram": "memory", "time": "clock",
 	"proc": "process", "node": "process", "pod": "process", "container": "process",
 }
 
-// effectSynonyms maps the second part of other tools' fault names to brownout's. Each fault family has at most one of
-// the listed alternatives.
+// effectSynonyms maps the second part of other tools' fault names to the second part of brownout's fault names. Each
+// fault family has at most one of the listed alternatives.
 var effectSynonyms = map[string][]string{
 	"stress": {"contend", "pressure"}, "hog": {"contend", "pressure"}, "load": {"contend", "pressure"},
 	"burn": {"contend"}, "leak": {"pressure"}, "throttle": {"quota", "rate"}, "limit": {"quota", "rate"},
@@ -60,8 +61,9 @@ func synonymMatches(word string, candidates []string) (out []string) {
 	return out
 }
 
-// bothHalvesClose reports whether each half of a dotted word is close to the same half of the candidate. Without this
-// check, a long common half would make cpu.delay a misspelling of net.delay. It returns true if either name has no dot.
+// areBothHalvesClose reports whether each half of a dotted word is spelled similarly to the same half of the candidate.
+// Without this check, a long common half would make cpu.delay a misspelling of net.delay. It returns true if either
+// name has no dot.
 func bothHalvesClose(word, candidate string) bool {
 	family, name, dotted := strings.Cut(word, ".")
 	theirFamily, theirName, both := strings.Cut(candidate, ".")
@@ -101,8 +103,9 @@ func Names(name string, candidates []string) (out []string) {
 }
 
 // Word returns the first candidate that matches word or its synonyms, or else the candidate with the closest spelling.
-// It returns "" if none is close. Close means that about a third of the letters at most, and never all of them, are
-// inserted, dropped, replaced or swapped with a neighbour (restricted Damerau-Levenshtein distance, Damerau 1964).
+// It returns "" if no candidate is close. A candidate is close if at most about a third of the letters, and never all
+// of them, are inserted, dropped, replaced or swapped with a neighbour (restricted Damerau-Levenshtein distance,
+// Damerau 1964).
 func Word(word string, candidates []string) string {
 	if all := synonymMatches(word, candidates); all != nil {
 		return all[0]
@@ -122,11 +125,11 @@ func Word(word string, candidates []string) string {
 	return best
 }
 
-// A Suggestion lists replacements for a wrong word. It accompanies a hint, so that a caller with more context can test
-// each replacement.
+// A Suggestion lists replacements for a wrong word. It is passed along with the text of a hint, so that a caller with
+// more context can test each replacement.
 type Suggestion struct {
 	Wrong string
-	Words []string // may be empty
+	Words []string // the replacements; may be empty
 }
 
 // Suggest returns the candidates that [Words] finds for word in lower case.
@@ -134,7 +137,7 @@ func Suggest(word string, candidates []string) Suggestion {
 	return Suggestion{word, Words(strings.ToLower(word), candidates)}
 }
 
-// Hint returns the suggestion as a [Question].
+// Hint returns the suggestion as a question, in the form that [Question] returns.
 func (s Suggestion) Hint() string { return Question(s.Words) }
 
 // Hint returns `did you mean "WORD"?` for the candidates that [Words] returns, or "" if there are none.
