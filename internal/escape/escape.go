@@ -1,8 +1,8 @@
-// Package escape keeps text from a user or a store from being read as a command or as markup.
-// It has one function for each output format.
+// Package escape prevents text that comes from a user or a store from being interpreted as a command or as markup. It
+// has one function for each output format.
 //
-// Control characters are not dropped. Each becomes its JSON escape, as in \u001b, so the reader
-// still sees what the store wrote.
+// Control characters are not dropped. Each becomes its JSON escape, as in \u001b, so the reader still sees what the
+// store wrote.
 package escape
 
 import (
@@ -61,7 +61,7 @@ func appendRune(b []byte, r rune) []byte {
 
 var lineEscaper = strings.NewReplacer("\n", `\n`, "\t", " ")
 
-// Line escapes a field that is part of one line on a terminal: it cannot start another line.
+// Line escapes text that is printed as part of one line on a terminal, so that the text cannot start another line.
 func Line(s string) string { return lineEscaper.Replace(Visible(s)) }
 
 var (
@@ -79,12 +79,13 @@ var (
 	markdownInlineEscaper = strings.NewReplacer(
 		`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "~", `\~`, "[", `\[`, "]", `\]`, "|", `\|`, "#", `\#`, "$", `\$`,
 		"<", "&lt;", "&", "&amp;",
-		"://", `\://`, "www.", `www\.`, // GitHub links these without brackets
+		"://", `\://`, "www.", `www\.`, // GitHub turns such URLs into links even without brackets
 	)
 	// escapedUnderscoreInWord matches an escaped underscore inside a word. Such an underscore is not emphasis, so it is
 	// left unescaped, and a text search still finds a run's ID.
 	escapedUnderscoreInWord = regexp.MustCompile(`([\pL\pN])\\_([\pL\pN])`)
-	// blockStart matches the start of a quote, a list, a rule or a workflow command.
+	// blockStartPattern matches the start of a Markdown quote, list or horizontal rule, or of a GitHub workflow
+	// command.
 	blockStart = regexp.MustCompile(`^(?:[>:]|[-+=]+(?: |$)|\d+[.)](?: |$))`)
 )
 
@@ -149,7 +150,8 @@ func MetricName(s string) string {
 	}, s)
 }
 
-// EDN returns s as a quoted EDN string on one line. A reader gets the exact text back.
+// EDN returns s as a quoted string in EDN, Clojure's data notation, on one line. Parsing the result gives s back
+// exactly.
 func EDN(s string) string {
 	b := append(make([]byte, 0, len(s)+2), '"')
 	for i := 0; i < len(s); {

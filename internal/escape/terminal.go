@@ -22,8 +22,8 @@ type commandEscaper struct {
 	hashes            int  // the number of consecutive '#', at most 2; letters after "##" do not reset it
 }
 
-// append appends s to b. It escapes the character that would complete a command's prefix, so it
-// never has to hold text back.
+// append appends s to b. It escapes the character that would complete a command's prefix, so it never has to buffer
+// text.
 func (g *commandEscaper) append(b []byte, s string) []byte {
 	for _, r := range s {
 		if (r == ':' && g.afterLeadingColon) || (r == '[' && g.hashes == 2) {
@@ -35,7 +35,7 @@ func (g *commandEscaper) append(b []byte, s string) []byte {
 		case r == '\n':
 			*g = commandEscaper{}
 			continue
-		case unicode.IsMark(r): // the runner's string comparison may ignore combining marks
+		case unicode.IsMark(r): // the CI runner's string comparison may ignore combining marks
 			continue
 		case r == '#':
 			g.hashes = min(g.hashes+1, 2)
@@ -78,8 +78,8 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Raw returns a writer that bypasses the escaping of w if w is a [Writer], and w otherwise. It is
-// for brownout's own colours, workflow commands and binary data. The caller escapes the rest.
+// Raw returns a writer that bypasses the escaping of w if w is a [Writer], and w otherwise. Use it for brownout's own
+// colours, workflow commands and binary data. The caller must escape any other text that it writes.
 func Raw(w io.Writer) io.Writer {
 	if e, ok := w.(*Writer); ok {
 		return rawWriter{e}
