@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Bounds of one node's series over a whole run.
+// These constants limit the series that are recorded for one node over a whole run.
 const (
 	MaxSeries    = 3000 // required metrics may raise the total to twice this
 	maxNameBytes = 500
@@ -20,17 +20,17 @@ const (
 
 // A Recorder turns the scrapes of one node into samples of bounded size; see [run.PrometheusSource].
 type Recorder struct {
-	Keep     []string // patterns of metric names; nil keeps all
+	Keep     []string // patterns of the metric names to record; nil records all metrics
 	Required []string // metrics that are recorded even if Keep omits them, with a higher series limit
 
-	Dropped int // series of the latest scrape that were beyond the bounds
+	Dropped int // number of series in the latest scrape that exceeded the limits
 
 	admitted   map[string]bool
 	lastValues map[string]float64 // values of the latest scrape; nil before the first full sample
-	lastText   []byte             // the exposition that lastValues was parsed from
+	lastText   []byte             // the response text that lastValues was parsed from
 }
 
-// Sample returns the values to record for a text exposition.
+// Sample returns the values to record for one scrape, whose response is text in the Prometheus text format.
 func (r *Recorder) Sample(text []byte) (sample map[string]float64, err error) {
 	sample, ok := r.parseChangedLines(text)
 	if !ok {
@@ -78,7 +78,7 @@ func (r *Recorder) parseChangedLines(text []byte) (sample map[string]float64, ok
 	return sample, true
 }
 
-// seriesOf returns a line up to the end of its name and labels.
+// seriesNameOf returns the start of a line up to the end of its metric name and labels.
 func seriesOf(line []byte) []byte {
 	line = bytes.TrimSpace(line)
 	if end := bytes.LastIndexByte(line, '}'); end >= 0 {
@@ -87,7 +87,7 @@ func seriesOf(line []byte) []byte {
 	return metricOf(line)
 }
 
-// parse returns the values of the kept metrics, and the number of their lines.
+// parse returns the values of the metrics that r records, and the number of their lines.
 func (r *Recorder) parse(text []byte) (values map[string]float64, lines int, err error) {
 	metric := ""
 	kept := r.Keep == nil
@@ -130,7 +130,7 @@ func (r *Recorder) parseAll(text []byte) (map[string]float64, error) {
 			sample[name] = x
 		}
 	}
-	if r.lastValues == nil || common < len(r.lastValues) { // only a full sample shows that a series has gone
+	if r.lastValues == nil || common < len(r.lastValues) { // only a full sample shows that a series has disappeared
 		maps.Copy(sample, now)
 		sample[run.ScrapeFull] = 1
 	}
@@ -141,7 +141,8 @@ func (r *Recorder) parseAll(text []byte) (map[string]float64, error) {
 // Series returns the number of series of the latest scrape that were recorded.
 func (r *Recorder) Series() int { return len(r.lastValues) }
 
-// admit deletes the series that are beyond the bounds. It admits new series by whole families, the smallest first.
+// enforceSeriesLimits deletes from now the series that exceed the limits. It accepts or rejects new series by whole
+// metric families, starting with the smallest family.
 func (r *Recorder) admit(now map[string]float64) error {
 	if r.admitted == nil {
 		r.admitted = map[string]bool{}

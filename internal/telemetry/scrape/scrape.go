@@ -21,10 +21,10 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// maxResponseBytes bounds one response.
+// maxResponseBytes is the maximum size of a scrape's response.
 const maxResponseBytes = 16 << 20
 
-// An Endpoint is one URL of one node. Only one goroutine may use it.
+// An Endpoint is the Prometheus URL of one node. Only one goroutine may use it.
 type Endpoint struct {
 	Access *access.Access // provides the credentials for requests; may be nil
 
@@ -33,7 +33,8 @@ type Endpoint struct {
 	body   bytes.Buffer
 }
 
-// NewEndpoint returns an endpoint whose connections, also those of redirects, all come from dial.
+// NewEndpoint returns an endpoint for url. It opens all its connections with dial, including the connections for
+// redirects.
 func NewEndpoint(url string, dial func(context.Context) (net.Conn, error)) *Endpoint {
 	return &Endpoint{url: url, client: http.Client{Transport: &http.Transport{
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
@@ -42,7 +43,7 @@ func NewEndpoint(url string, dial func(context.Context) (net.Conn, error)) *Endp
 	}}}
 }
 
-// Get returns the text exposition, which is valid until the next call.
+// Get returns the endpoint's response in the Prometheus text format. The result is valid until the next call.
 func (e *Endpoint) Get(ctx context.Context) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, e.url, nil)
 	if err != nil {
@@ -73,11 +74,11 @@ func (e *Endpoint) Get(ctx context.Context) ([]byte, error) {
 // Close closes idle connections.
 func (e *Endpoint) Close() { e.client.CloseIdleConnections() }
 
-// Parse returns the finite values of a text exposition, keyed by [run.SeriesName]. keep selects metrics by the name at
-// the start of their lines.
+// Parse parses the Prometheus text format and returns its finite values, keyed by [run.SeriesName]. keep selects
+// metrics by the name at the start of their lines.
 func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, error) {
-	// Without TYPE lines, the parser returns each bucket and quantile as a series, as Prometheus stores them.
-	// Other lines become blank, so that errors have the right line number.
+	// TYPE lines are dropped, because the parser then returns each bucket and quantile as a series, as Prometheus
+	// stores them. Dropped lines become blank, so that errors have the right line number.
 	var samples []byte
 	for line := range bytes.Lines(text) {
 		line = bytes.TrimSpace(line)
