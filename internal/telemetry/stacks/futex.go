@@ -15,10 +15,10 @@ const (
 // kernel versions and builds.
 func isFutexWait(fn string) bool { return strings.HasPrefix(strings.TrimLeft(fn, "_"), "futex_") }
 
-// futexPurpose distinguishes a wait for a lock from a wait for work, and returns mutexFrame, conditionFrame or "" if it
-// cannot tell. It uses the arguments of futex(2) as listed in /proc/PID/task/TID/syscall: number, address, operation,
-// expected value, timeout, and so on. Stacks do not show the difference if the C library has no symbols and no frame
-// pointers, which is common.
+// classifyFutexWait distinguishes a wait for a lock from a wait for work. It returns mutexFrame, conditionFrame, or ""
+// if it cannot tell. It uses the arguments of futex(2) as listed in /proc/PID/task/TID/syscall: number, address,
+// operation, expected value, timeout, and so on. Stacks do not show the difference if the C library has no symbols and
+// no frame pointers, which is common.
 //
 // A mutex waits while its futex word has the value for "contended": 2, or in musl the highest bit plus an owner. musl's
 // condition variables also wait on 2, but on a word in the waiter's own stack frame. Rust's mutexes and glibc's

@@ -9,8 +9,8 @@ import (
 // the same kernel function.
 const maxUnwinds = 16
 
-// requestWait returns the wait of a thread that holds a request and sleeps in the kernel function fn. It unwinds the
-// thread's user stack.
+// unwindRequestWait returns the wait of a thread that is serving a request and sleeps in the kernel function fn. It
+// unwinds the thread's user stack.
 func (s *Sampler) requestWait(p *process, t *polledThread, fn string) wait {
 	site := sleepSite{p.node, fn}
 	if w, ok := s.unwound[site]; ok && s.unwinds >= maxUnwinds {
@@ -23,7 +23,7 @@ func (s *Sampler) requestWait(p *process, t *polledThread, fn string) wait {
 	}
 	w := wait{kernel: fn, holdsRequest: true}
 	call := read(t.syscall)
-	words := strings.Fields(call) // the last two are the stack pointer and the program counter
+	words := strings.Fields(call) // the last two words are the stack pointer and the program counter
 	if len(words) < 3 {
 		return w
 	}

@@ -20,7 +20,7 @@ import (
 	"brownout/internal/telemetry/cost"
 )
 
-// A Node is a group of processes.
+// A Node is a named group of processes whose stacks are sampled.
 type Node struct {
 	Name string
 	Pids func() ([]int, error)
@@ -33,22 +33,24 @@ const (
 	maxStackDepth  = 48
 	ringBufferSize = 256 << 10
 	pollInterval   = 200 * time.Millisecond // time between polls of what the threads wait for
-	// offset of the polls, away from the telemetry queries that the nodes' threads answer
+	// pollOffset shifts the polls away from the times at which the nodes' threads answer telemetry queries.
 	pollPhase         = pollInterval / 2
-	processListStride = 2 // processes are listed once in this many polls
-	// threads are listed in one of this many process listings; perf records reveal active ones
+	processListStride = 2 // the processes are listed once in this many polls
+	// threadListStride is the number of process listings between two listings of a process's threads. In between, perf
+	// records reveal the threads that are active.
 	threadListStride = 3
 	idlePollStride   = 5 // a thread that was idle for this many polls is polled only once in this many
 	emitInterval     = time.Second
-	maxUnusedSamples = 20 // emitted samples for which an unused stack and its names stay cached
+	maxUnusedSamples = 20 // number of emitted samples for which an unused stack stays cached
 )
 
-// A Sampler records the stacks of nodes.
+// A Sampler records the on-CPU and off-CPU stacks of nodes.
 //
 // Recording every wait costs a tenth of a core at thousands of context switches per second. The kernel therefore
-// records only some, and the sampler polls periodically what each thread is waiting for.
+// records only some waits, and the sampler periodically polls what each thread is waiting for.
 type Sampler struct {
-	// Holds reports whether a thread holds a request, and whether that is known. It may be replaced before Run.
+	// Holds reports whether a thread is serving a request, and whether that is known. The caller may replace it before
+	// Run.
 	Holds func(tid int) (holds, known bool)
 
 	perf              *perf.Sampler
@@ -57,7 +59,7 @@ type Sampler struct {
 	finder            *symbols.Finder
 	seed              maphash.Seed
 	procs             map[int]*process
-	leafSufficesCache map[string]bool // cached results of [leafSuffices], by kernel function
+	leafSufficesCache map[string]bool // cached results of [isLeafFunctionEnough], by kernel function
 	files             []*proc.Reader  // one reader for each node
 	polls             int
 	lastPoll          int64 // time of the last poll
@@ -72,14 +74,14 @@ type Sampler struct {
 type process struct {
 	node        int
 	gone        bool
-	isGo        bool // the process is a Go program, whose stacks show what each futex is for
+	isGo        bool // whether the process is a Go program, whose stacks show what each futex is for
 	timesListed int  // number of listings that included the process
 	symbols     *symbols.Process
 	stacks      map[uint64]*stack
 	threads     map[int]*polledThread
 }
 
-// A polledThread is a thread with the paths of the /proc files that show what it waits in; see proc(5).
+// A polledThread is a thread together with the paths of the /proc files that show where it sleeps; see proc(5).
 type polledThread struct {
 	thread
 	wchan, stack, syscall string
@@ -100,8 +102,8 @@ func Symbols(nodes []Node) *symbols.Finder {
 	return f
 }
 
-// Open starts recording, and resolves addresses with names, which comes from [Symbols]. An error that matches
-// [errors.ErrUnsupported] describes what the host lacks.
+// Open starts recording stacks. names, which comes from [Symbols], resolves addresses to function names. An error that
+// matches [errors.ErrUnsupported] describes what the host lacks.
 func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) {
 	p, err := perf.Open(perf.Options{Hz: sampleHz, Leaves: offCPUSampleHz, Depth: maxStackDepth, Ring: ringBufferSize})
 	if err != nil {
@@ -139,7 +141,7 @@ func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) err
 	}
 }
 
-// round reads the kernel's records and the threads' states, and emits samples if they are due.
+// poll reads the kernel's records and the threads' states, and emits samples if they are due.
 func (s *Sampler) round(last bool, emit func(run.StackSample) error) (err error) {
 	s.readRecords()
 	now := clock.Raw()
@@ -243,8 +245,8 @@ func (p *process) threadFor(pid, tid int) *polledThread {
 	return t
 }
 
-// pollThreads charges the elapsed nanoseconds to the wait that each thread is in. Threads that are running or runnable
-// are not charged.
+// pollThreads adds the elapsed nanoseconds to the wait that each thread is in. It skips threads that are running or
+// runnable.
 func (s *Sampler) pollThreads(elapsed int64) {
 	s.unwinds = 0
 	clear(s.unwound)
@@ -346,7 +348,7 @@ func (s *Sampler) sumProcess(p *process, on, off map[string]int64) {
 			delete(p.stacks, h)
 		}
 	}
-	others := map[string]string{} // by kernel function: the most frequent matching stack of any thread
+	others := map[string]string{} // for each kernel function, the most frequent matching stack of any thread
 	for _, t := range p.threads {
 		for w, ns := range t.waits {
 			fn := w.kernel
@@ -357,7 +359,7 @@ func (s *Sampler) sumProcess(p *process, on, off map[string]int64) {
 			t.distributeWait(fn, ns, frames, func() string {
 				best := ""
 				maxRecords := 0
-				// the thread has been idle since before sampling began
+				// If no stack matches, assume that the thread has been idle since before sampling began.
 				if s.leafSufficesCache[fn] && w.purpose != mutexFrame && !w.holdsRequest {
 					best = "[" + run.StackIdle + "];" + fn
 				}

@@ -35,7 +35,7 @@ func burn(d time.Duration) (n uint32) {
 	return n
 }
 
-// The sampler must find the test process on the CPU in burn, and off the CPU in fsync.
+// The sampler must find the test process on the CPU in the function burn, and off the CPU in fsync.
 func TestSamplerRecordsOnCPUAndOffCPUStacks(t *testing.T) {
 	needs.Host(t, needs.Root)
 	self := Node{Name: "me", Pids: func() ([]int, error) { return []int{os.Getpid()}, nil }}

@@ -1,5 +1,6 @@
-// Package stacks profiles each node's threads, on and off CPU, from the kernel: one [run.StackSample] per node and
-// second. The target only needs frame pointers: Go keeps them, C and Java on request.
+// Package stacks profiles each node's threads, on and off the CPU, using only the kernel. It produces one
+// [run.StackSample] per node and second. The target needs nothing but frame pointers: Go always keeps them, and C and
+// Java keep them with a compiler or JVM option.
 package stacks
 
 import (
@@ -12,20 +13,21 @@ import (
 	"brownout/internal/run"
 )
 
-// Maximum number of stacks per node and second that are written in full. The others are summed by their kind.
+// These are the maximum numbers of stacks per node and second that are written in full. The other stacks are summed by
+// their category.
 const (
 	maxOnCPUStacks  = 16
 	maxOffCPUStacks = 10
 )
 
-// A stack is a chain of addresses in one process.
+// A stack is a call stack of one process, with the time and the records that were counted for it.
 type stack struct {
 	addrs           []byte
 	frames          string // function names of addrs; "" until they are first needed
 	onCPUTime       int64  // on-CPU nanoseconds since the last sample
-	offCPURecords   int    // off-CPU records with this stack; halved at each sample
-	contextSwitches int64  // context switches that those records represent, since the last sample
-	unusedSamples   int    // emitted samples since the stack was last recorded
+	offCPURecords   int    // number of off-CPU perf records with this stack; halved at each sample
+	contextSwitches int64  // context switches that the off-CPU records represent, since the last sample
+	unusedSamples   int    // number of samples emitted since the stack was last recorded
 }
 
 // maxRecentStacks is the number of recent off-CPU stacks that are kept for each thread.
@@ -41,19 +43,19 @@ type thread struct {
 // A wait describes where a poll found a thread sleeping.
 type wait struct {
 	kernel       string // the innermost kernel function, or the whole kernel stack
-	purpose      string // for a futex, the result of futexPurpose; "" if it is not known
-	holdsRequest bool   // the thread held a request
-	idle         bool   // the thread was waiting for its next request
+	purpose      string // for a futex, the result of classifyFutexWait; "" if it is not known
+	holdsRequest bool   // whether the thread was serving a request
+	idle         bool   // whether the thread was waiting for its next request
 	user         string // the user-space frames, if they were unwound
 }
 
-// awaitsWork reports whether fn is a kernel function in which a listener, or the parent of worker processes, waits
-// while it is idle.
+// isIdleServerWait reports whether fn is a kernel function in which a listener, or the parent of worker processes,
+// waits while it is idle.
 func awaitsWork(fn string) bool {
 	return strings.HasPrefix(fn, "inet_csk_") || strings.HasPrefix(fn, "sigsuspend")
 }
 
-// label returns frames with markers for what else is known about the wait.
+// annotate returns frames with marker frames added for what else is known about the wait.
 func (w wait) label(frames string) string {
 	switch {
 	case w.holdsRequest:
@@ -101,8 +103,9 @@ func canLeadToWait(frames, fn string) bool {
 // about as long again until it gets a CPU.
 const stopTheWorldSleep = 200 * time.Microsecond
 
-// isSTW reports whether a stack is that of a sleep during a stop-the-world (STW) pause. A pause of a few milliseconds
-// is too short for polling to catch. But it contains many sleeps, so its length is estimated from their number.
+// isStopTheWorldSleep reports whether a stack shows a Go thread sleeping during a stop-the-world pause. A pause of a
+// few milliseconds is too short for polling to catch. But the pause contains many sleeps, so its length is estimated
+// from their number.
 func isSTW(frames string) bool { return strings.Contains(frames, ";runtime.stopTheWorldWithSema;") }
 
 // commonFrames are the entry and scheduler functions that appear in nearly every stack, and are left out.
@@ -132,8 +135,8 @@ func joinFrames(names []string) string {
 	return b.String()
 }
 
-// foldStacks returns the limit stacks with the most time in full. It merges idle threads into one stack for each
-// innermost function, and the remaining stacks into one for each kind.
+// foldStacks keeps the stacks with the most time in full, up to limit of them. It merges the stacks of idle threads
+// into one stack for each innermost function, and the remaining stacks into one stack for each category.
 func foldStacks(sums map[string]int64, onCPU bool, limit int) []run.Stack {
 	short := map[string]int64{}
 	var full []run.Stack
@@ -157,8 +160,8 @@ func foldStacks(sums map[string]int64, onCPU bool, limit int) []run.Stack {
 	return full
 }
 
-// leafSuffices reports whether the innermost kernel function alone shows what a thread waits for. Most threads are
-// idle, and reading the full stack of each would cost more than all other sampling.
+// isLeafFunctionEnough reports whether the innermost kernel function alone shows what a thread waits for. Most threads
+// are idle, and reading the full stack of each would cost more than all other sampling.
 func leafSuffices(fn string) bool {
 	return isFutexWait(fn) || run.StackKind(fn, false) == run.StackIdle
 }

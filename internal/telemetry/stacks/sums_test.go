@@ -23,7 +23,7 @@ func TestFoldStacksKeepsTopStacksAndTotalTime(t *testing.T) {
 	}
 }
 
-// A wait goes to another thread's stack only if none of the thread's own stacks matches.
+// A thread's wait time is attributed to another thread's stack only if none of the thread's own stacks matches.
 func TestWaitTimeIsSplitAmongMatchingStacks(t *testing.T) {
 	var th thread
 	for _, f := range []string{"lock;futex_do_wait", "read;vfs_read", "cond;futex_do_wait;schedule_timeout"} {
