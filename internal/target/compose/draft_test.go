@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestNewDraftChoosesRolesVictimsAndClient(t *testing.T) {
+func TestStarterScenarioChoosesReplicasFaultTargetsAndClient(t *testing.T) {
 	// In the expected text, * marks a replica, ! a job, and - a service that is left out.
 	for _, c := range [][2]string{
 		{`cache: {image: redis}, t: {image: python, command: python3 -m unittest}`, "cache*6379 t-0 on cache redis"},
