@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
+// These are fragments of documentation that several disk faults share.
 const (
-	// Fragments of documentation that several disk faults share.
 	slowfsNote  = "slowfs, a FUSE file system over the node's data, mounted in the node's mount namespace"
 	seccompNote = "; or `provider: seccomp`, which intercepts the target's system calls, for targets that run without slowfs"
 	dmDelayNote = "; or `provider: dm-delay`, the device mapper below a dedicated file system: for fsync or read, " +

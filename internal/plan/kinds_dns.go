@@ -12,8 +12,8 @@ const (
 	DNSStale = "dns.stale"
 )
 
+// These are fragments of documentation that the DNS faults share.
 const (
-	// Fragments of documentation that the DNS faults share.
 	dnsServerNote      = "the testbed's DNS server, which each node reaches at 127.0.0.11, "
 	dnsProbeNote       = "queries from the node's network namespace: "
 	dnsEffectCondition = "the node looks up a matching name during the fault; most programs do so only when they connect"
