@@ -1,4 +1,6 @@
-// Package observe samples telemetry and stacks of processes, and diagnoses them live.
+// Package observe samples the telemetry and the stacks of running processes, and diagnoses their slowdowns while they
+// run.
 //
-// It works on a list of subjects and does not know who started them; a cluster is one source of subjects.
+// It works on a list of [Subject] values, each a set of processes, and does not depend on what started them. The nodes
+// of a cluster are one source of subjects.
 package observe

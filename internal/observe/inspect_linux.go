@@ -22,7 +22,7 @@ import (
 // socketPollInterval is the interval at which an inspection reads sockets and checks for exits.
 const socketPollInterval = 250 * time.Millisecond
 
-// An inspection observes processes that brownout did not start. It sends nothing and changes nothing.
+// An inspection observes processes that brownout did not start. It sends no traffic and changes nothing on the host.
 type inspection struct {
 	diagnose.Inspection
 	processes []*Process
@@ -31,7 +31,8 @@ type inspection struct {
 	tracer    *requests.Tracer // nil if the host does not support request tracing
 }
 
-// Inspect observes processes until ctx ends or all have exited. What the host does not allow is listed in Missing.
+// Inspect observes processes until ctx ends or all of them have exited. The Missing field of the result lists the
+// measurements that the host did not allow.
 func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection, err error) {
 	in := &inspection{processes: processes, clock: clock.At(clock.Raw())}
 	host, err := telemetry.NewHost(nil)
@@ -157,7 +158,7 @@ func (in *inspection) resolveCgroups(pace *pacer) {
 	}
 }
 
-// anyRunning records which processes have exited, and reports whether any is still running.
+// updateExitTimes records which processes have exited, and reports whether any process is still running.
 func (in *inspection) anyRunning() (running bool) {
 	for i, p := range in.processes {
 		if pids, err := p.pids(); err != nil || len(pids) > 0 {
@@ -171,8 +172,8 @@ func (in *inspection) anyRunning() (running bool) {
 	return running
 }
 
-// noteMissing adds a non-nil error to Missing, with its consequence for the diagnosis. It reports whether err is
-// non-nil.
+// recordMissing adds a non-nil error to the list of missing measurements, together with its consequence for the
+// diagnosis. It reports whether err is non-nil.
 func (in *inspection) noteMissing(err error, consequence string) bool {
 	if err != nil {
 		in.Missing = append(in.Missing, strings.TrimSpace(err.Error())+". "+consequence)

@@ -20,8 +20,8 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// A notifyingContext calls a function whenever Done is called. Inspect first uses its context after it has loaded the
-// BPF programs, which can take seconds.
+// A notifyingContext calls a function whenever Done is called. Tests use it to learn when Inspect starts measuring:
+// Inspect first uses its context after it has loaded the BPF programs, which can take seconds.
 type notifyingContext struct {
 	context.Context
 	onUse func()
@@ -32,8 +32,8 @@ func (c notifyingContext) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
-// diagnoseFor inspects processes for the given time and returns the diagnosis. It calls the halfway functions in the
-// middle of that time.
+// inspectAndDiagnose inspects processes for the given time and returns the diagnosis. It calls the halfway functions in
+// the middle of that time.
 func diagnoseFor(t *testing.T, length time.Duration, pids []int, cgroups []string, halfway ...func()) run.Diagnosis {
 	t.Helper()
 	processes, err := FindProcesses(pids, cgroups)
@@ -112,7 +112,7 @@ func TestInspectReportsExitButNotIdleProcess(t *testing.T) {
 	}
 }
 
-// Both ends answer late, so every RTT sample is high although the link is fast.
+// Both ends of the connection reply late, so every RTT sample is high although the link is fast.
 func TestSlowPeerIsNotMistakenForNetworkDelay(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()

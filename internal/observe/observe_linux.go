@@ -18,11 +18,13 @@ import (
 	"brownout/internal/telemetry/stacks"
 )
 
-// A Subject is a set of processes to observe. Only Name is required; a nil field omits its metrics.
+// A Subject is a set of processes to observe, such as one node. Only Name is required. If another field is nil, the
+// metrics that depend on it are omitted.
 type Subject struct {
-	Name   string
-	Group  string                // node group; "" if all subjects are in one
-	Pids   func() ([]int, error) // lists the processes, concurrently; default: the members of Cgroup
+	Name  string
+	Group string // the node's group; "" if all subjects are in the same group
+	// Pids lists the processes. It may be called concurrently. The default lists the members of [Subject.Cgroup].
+	Pids   func() ([]int, error)
 	Cgroup *cgroup.Reader
 	NetNS  *os.File     // network namespace, for TCP statistics and link probes
 	Addr   netip.Addr   // IPv4 address in NetNS for link probes; without it, no packet is sent
@@ -30,11 +32,12 @@ type Subject struct {
 
 	Metrics telemetry.Numbers     // the program's own metrics
 	Disk    telemetry.DiskNumbers // slowfs metrics
-	// Device derives fsync metrics from the result of Metrics.
+	// Device derives fsync metrics from the result of [Subject.Metrics].
 	Device func(metrics map[string]float64) map[string]float64
 }
 
-// pids returns a process lister for the goroutine that owns files, or nil if s has no processes.
+// pidLister returns a function that lists the processes of s, or nil if s has no processes. Only the goroutine that
+// owns files may call the function.
 func (s Subject) pids(files *proc.Reader) func() ([]int, error) {
 	if s.Pids != nil || s.Cgroup == nil {
 		return s.Pids
@@ -54,8 +57,8 @@ func Sample(
 	return sample(ctx, sampler, subjects, threads, host, emit, extra...)
 }
 
-// sample is like [Sample], but uses the given tracepoint counters, which have one group for each subject. threads may
-// be nil.
+// sampleWithThreads is like [Sample], but uses the given tracepoint counters, which have one group for each subject.
+// threads may be nil.
 func sample(
 	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, threads *tracepoint.Threads,
 	host *telemetry.Host, emit func(run.Sample) error, extra ...telemetry.Source,
@@ -105,7 +108,7 @@ func sample(
 	})
 }
 
-// Symbols loads the symbol tables of the subjects' programs, which is too slow to do while measuring.
+// Symbols loads the symbol tables of the subjects' programs. Loading is slow, so call Symbols before measuring.
 func Symbols(subjects []Subject) *symbols.Finder { return stacks.Symbols(stackNodes(subjects, nil)) }
 
 // Stacks emits stack samples of the subjects until ctx ends, and returns the number of records that the kernel

@@ -34,7 +34,7 @@ func startBusyProcess(t *testing.T) int {
 
 func onlyPid(pid int) func() ([]int, error) { return func() ([]int, error) { return []int{pid}, nil } }
 
-// awaitGrowth samples one subject until a counter of a source has grown.
+// awaitCounterGrowth samples one subject until the named counter of a telemetry source has grown.
 func awaitGrowth(t *testing.T, s Subject, source, counter string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -118,7 +118,7 @@ func TestSampleWorksOnExternalCgroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.CgroupSource, run.CgroupCPU)
-	// checks that the cgroup's member processes are sampled too
+	// The cgroup's member processes must be sampled too.
 	awaitGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.SchedSource, run.SchedRun)
 }
 

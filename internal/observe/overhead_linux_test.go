@@ -25,9 +25,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// BenchmarkTracing reports the throughput that a saturated server loses to [Inspect], as the median of pairs of
-// time slices with and without it. The start, which loads programs and symbols, is left out. Each iteration is a
-// pair: use -benchtime 40x.
+// BenchmarkTracing reports the throughput that a saturated server loses to [Inspect]. The result is the median over
+// pairs of time slices, one with Inspect and one without. The start of Inspect, which loads programs and symbols, is
+// not measured. Each iteration is one pair: use -benchtime 40x.
 func BenchmarkTracing(b *testing.B) {
 	const postgres = "/usr/lib/postgresql/15/bin"
 	needs.Host(b, needs.Root, needs.Program("ip"), needs.Program("redis-server"), needs.Program("redis-benchmark"),
@@ -53,7 +53,7 @@ func BenchmarkTracing(b *testing.B) {
 	}
 }
 
-// throughput measures requests per second in a process's network namespace, counting two loopback packets as one
+// measureThroughput measures requests per second in a process's network namespace, counting two loopback packets as one
 // request.
 func throughput(pid int, length time.Duration) float64 {
 	packets := func() (n float64) {
@@ -69,7 +69,8 @@ func throughput(pid int, length time.Duration) float64 {
 
 func measureOverhead(b *testing.B, command string, root int) {
 	const cycle = windowLength + maxRestSteps*restStep
-	for throughput(root, cycle/2) < 3000 { // wait for the load; if the script fails and exits, throughput panics
+	// Wait for the load to start. If the script fails and exits, measureThroughput panics.
+	for throughput(root, cycle/2) < 3000 {
 	}
 	pids := slices.DeleteFunc(must(proc.Children(root)), func(pid int) bool {
 		return must(proc.ReadStat(pid)).Comm != command

@@ -13,27 +13,29 @@ import (
 )
 
 const (
-	// windowLength is how long the meters stay attached between two rests, in which they are detached. A window plus a
-	// rest is not a round duration, to avoid aliasing with the server's timers.
-	windowLength  = 60 * time.Millisecond
-	restStep      = 220 * time.Millisecond // a rest ends early, after one of these steps, if the load has dropped
+	// attachedDuration is how long the BPF programs stay attached between two periods in which they are detached. An
+	// attached period plus a detached period is not a round duration, to avoid aliasing with the server's timers.
+	windowLength = 60 * time.Millisecond
+	// detachedStep is the length of one step of a detached period. The period ends early, after any step, if the
+	// server's load has dropped.
+	restStep      = 220 * time.Millisecond
 	maxRestSteps  = 5
-	stallHoldTime = 3 * time.Second // the meters stay attached for this long after a stall
+	stallHoldTime = 3 * time.Second // how long the programs stay attached after a stall
 
 	busyEventRate = 10_000 // events per second: time slices, reads, writes and TCP segments
 )
 
-// A pacer detaches the thread and TCP meters most of the time if they would reduce a server's throughput, which happens
-// when the server is short of CPU time and causes many events. The meters stay attached during stalls, so that stalls
-// are measured and not extrapolated from a short window.
+// A tracingThrottle detaches the BPF programs that measure threads and TCP for most of the time, if they would reduce a
+// server's throughput. That happens when the server is short of CPU time and causes many events. The programs stay
+// attached during stalls, so that stalls are measured and not extrapolated from a short period.
 type pacer struct {
 	threads *tracepoint.Threads // threads and tcp are nil if the host does not support them
 	tcp     *tracepoint.TCP
 	load    serverLoad
 	resting atomic.Bool
 
-	// The thread counters as last read by readTotals, and the time of that reading.
-	totals       []tracepoint.Totals // indexed by group
+	// The thread counters as last read by updateTotals, and the time of that reading.
+	totals       []tracepoint.Totals // indexed by process group, one for each inspected process
 	totalsReadAt time.Time
 
 	segments  float64 // total TCP segments at the previous call of wait
@@ -49,7 +51,7 @@ func newPacer(threads *tracepoint.Threads, tcp *tracepoint.TCP, groups int) *pac
 	}
 }
 
-// wait blocks until the sockets should be read again, and returns with the meters attached. segments is the total
+// wait blocks until the sockets should be read again, and returns with the BPF programs attached. segments is the total
 // number of TCP segments so far.
 func (p *pacer) wait(ctx context.Context, segments float64) error {
 	if p.threads == nil || p.tcp == nil {
@@ -70,8 +72,8 @@ func (p *pacer) wait(ctx context.Context, segments float64) error {
 		return err
 	}
 	p.resting.Store(true)
-	// Resume resets the data that the BPF programs write, so the first step also gives programs that are still running
-	// time to return.
+	// Resume resets the data that the BPF programs write. The first step is therefore unconditional, which gives
+	// programs that are still running time to return.
 	sleepCtx(ctx, restStep)
 	for i := 1; i < maxRestSteps && p.load.saturated(traffic); i++ {
 		sleepCtx(ctx, restStep)
@@ -85,8 +87,8 @@ func (p *pacer) wait(ctx context.Context, segments float64) error {
 	return nil
 }
 
-// pids returns a function that lists a Process's members, and does not walk /proc while the meters are detached. The
-// BPF programs follow forks by themselves.
+// pidLister returns a function that lists the PIDs of a Process. The function does not walk /proc while the BPF
+// programs are detached. The BPF programs follow forks by themselves.
 func (p *pacer) pids(process *Process) func() ([]int, error) {
 	return func() ([]int, error) {
 		if p.resting.Load() {
@@ -96,7 +98,8 @@ func (p *pacer) pids(process *Process) func() ([]int, error) {
 	}
 }
 
-// readTotals reads the thread counters, and reports whether a group has stalled since the previous reading.
+// updateTotals reads the thread counters, and reports whether any inspected process has stalled since the previous
+// reading.
 func (p *pacer) readTotals() (stalled bool) {
 	for i, was := range p.totals {
 		p.totals[i] = p.threads.Totals(i)
@@ -121,7 +124,8 @@ func indicatesStall(was, now tracepoint.Totals, length time.Duration) bool {
 	return time.Duration(ns) > length/50
 }
 
-// missing returns an entry for the diagnosis' Missing list if the meters were ever detached.
+// describeCoverageGap returns an entry for the diagnosis' list of missing measurements if the BPF programs were ever
+// detached.
 func (p *pacer) missing() []string {
 	if p.threads == nil || p.threads.Coverage() == 1 {
 		return nil
@@ -137,14 +141,14 @@ func sleepCtx(ctx context.Context, d time.Duration) {
 	}
 }
 
-// A serverLoad holds the latest counters from /proc, which do not depend on the meters.
+// A serverLoad holds the latest counters from /proc, which are available even while the BPF programs are detached.
 type serverLoad struct {
-	mu           sync.Mutex // needed because the sampler adds samples while the pacer reads them
+	mu           sync.Mutex // the sampler adds samples while the tracingThrottle reads them
 	sched, io    map[string]samplePair
-	wasSaturated bool // the latest result of saturated
+	wasSaturated bool // the latest result of isSaturated
 }
 
-// A samplePair is the latest two samples of a node's source.
+// A samplePair holds the latest two samples from one telemetry source of one node.
 type samplePair struct{ previous, latest run.Sample }
 
 // rate returns a counter's growth per second; 0 if it is unknown.
@@ -171,8 +175,9 @@ func (l *serverLoad) add(s run.Sample) {
 	}
 }
 
-// saturated reports whether a node is short of CPU time and causes many events. traffic is in segments per second. The
-// thresholds allow for a client on the same CPUs. They are halved once exceeded, so that the result does not flap.
+// isSaturated reports whether a node is short of CPU time and causes many events. traffic is in TCP segments per
+// second. The thresholds allow for a client on the same CPUs. They are halved once exceeded, so that the result does
+// not flap.
 func (l *serverLoad) saturated(traffic float64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

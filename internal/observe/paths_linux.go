@@ -16,22 +16,23 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// A pathMeter measures the network paths of processes from their own traffic.
+// A pathMeter measures the network paths from processes to their peers, by observing the processes' own TCP traffic.
 type pathMeter struct {
 	processes     []*Process
 	tcp           *tracepoint.TCP           // nil if BPF is not available
-	watches       map[string]*tcpdiag.Watch // by network namespace
-	unreadable    map[*Process]error        // why a process's sockets are unknown
-	last          map[flow]tracepoint.End   // each flow's totals in the previous round; nil before the first round
-	lastBytesSent map[flow]uint64           // bytes that each flow had sent by the previous round
+	watches       map[string]*tcpdiag.Watch // socket monitors, by the name of the network namespace
+	unreadable    map[*Process]error        // for each process whose sockets could not be read, the error
+	last          map[flow]tracepoint.End   // each flow's totals at the previous poll; nil before the first poll
+	lastBytesSent map[flow]uint64           // bytes that each flow had sent by the previous poll
 	byKey         map[pathKey]*diagnose.Path
 }
 
-// A flow is one end of a connection.
+// A flow identifies one end of a TCP connection by its local and remote addresses.
 type flow struct{ local, remote netip.AddrPort }
 
 func (f flow) reverse() flow { return flow{f.remote, f.local} }
 
+// A pathKey identifies the network path from an observed process to one peer.
 type pathKey struct {
 	from *Process
 	peer string // the name of another observed process, or an IP address
@@ -71,7 +72,7 @@ func (p *pathMeter) pathsOf(process *Process) (all []diagnose.Path) {
 	return all
 }
 
-// segments returns the data segments on all paths so far.
+// totalSegments returns the number of TCP data segments on all paths so far.
 func (p *pathMeter) segments() (n float64) {
 	for _, path := range p.byKey {
 		n += path.Segments
@@ -79,7 +80,7 @@ func (p *pathMeter) segments() (n float64) {
 	return n
 }
 
-// A pathRound holds what one round measured on a path, at the process's own end and at the far end.
+// A pathReading holds what one poll measured on a path, at the process's own end and at the far end.
 type pathRound struct {
 	near, far tracepoint.End
 	minRTT    time.Duration
@@ -127,7 +128,7 @@ func (p *pathMeter) poll() {
 		}
 		b := round[path]
 		mergeEnd(&b.near, ends[f], p.last[f])
-		// without an earlier reading, the far end's totals may predate the observation
+		// Without an earlier reading, the far end's totals may include traffic from before the observation.
 		if was := p.last[f.reverse()]; was.Segments > 0 {
 			mergeEnd(&b.far, ends[f.reverse()], was)
 		}
@@ -148,7 +149,8 @@ func (p *pathMeter) poll() {
 	p.lastBytesSent = acked
 }
 
-// mergeEnd adds what one end of a connection measured in a round to the sum for its path.
+// addEndDelta adds to sum, the total for a path, what one end of a connection measured between the readings was and
+// now.
 func mergeEnd(sum *tracepoint.End, now, was tracepoint.End) {
 	sum.RTT = minKnown(sum.RTT, now.RTT)
 	sum.Hold = minKnown(sum.Hold, now.Hold)
@@ -184,10 +186,10 @@ func (b *pathRound) rttBounds() (lower, upper time.Duration) {
 	return min(lower, upper), upper
 }
 
-// minKnown returns the lower of two durations, ignoring a 0, which means unknown.
+// minNonZero returns the lower of two durations, ignoring a 0, which means unknown.
 func minKnown(a, b time.Duration) time.Duration { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
-// sockets returns the established connections of all processes.
+// listSockets returns the established connections of all processes.
 func (p *pathMeter) sockets() map[flow]socket {
 	owners := map[uint32]*Process{}
 	namespaces := map[string]bool{}
@@ -214,7 +216,7 @@ func (p *pathMeter) sockets() map[flow]socket {
 		if p.watches[name] == nil {
 			continue
 		}
-		conns, _ := p.watches[name].Conns() // on error, the next round tries again
+		conns, _ := p.watches[name].Conns() // on error, the next poll tries again
 		for _, c := range conns {
 			if owner := owners[c.Inode]; owner != nil {
 				sockets[flow{c.Local, c.Remote}] = socket{c, owner, name}

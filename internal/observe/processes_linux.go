@@ -13,15 +13,16 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Process is a process with its descendants, or a cgroup, that brownout did not start.
+// A Process is the unit that [Inspect] observes: either a process with its descendants, or a cgroup. brownout did not
+// start it.
 type Process struct {
 	Name string // "etcd[1234]", or the path of the cgroup
 
 	cgroup   *cgroup.Found // nil unless the Process is a cgroup
-	excluded []int         // PIDs to exclude: the roots of other Processes, and brownout's own
+	excluded []int         // PIDs to exclude: the root PIDs of the other Processes, and brownout's own PID
 
 	mu      sync.Mutex
-	members []int // PIDs at the last listing
+	members []int // the PIDs that the last call of listPids found
 }
 
 // FindProcesses returns a Process for each PID and each cgroup name. A thread ID selects the thread's process.
@@ -98,7 +99,7 @@ func checkDisjoint(all []*Process) error {
 	return nil
 }
 
-// pids lists the running processes. A descendant stays a member when its parent exits.
+// listPids returns the PIDs of the running member processes. A descendant stays a member when its parent exits.
 func (p *Process) pids() (pids []int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -125,7 +126,7 @@ func (p *Process) pids() (pids []int, err error) {
 	return pids, nil
 }
 
-// cachedPids returns the latest result of [Process.pids].
+// cachedPids returns the latest result of [Process.listPids].
 func (p *Process) cachedPids() []int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

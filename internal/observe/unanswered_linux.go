@@ -10,15 +10,15 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// An outgoing call belongs to a request if it was sent at most maxCallDelay after the request arrived. The ages of two
-// sockets can differ by one kernel tick.
+// An outgoing call belongs to a request if the call was sent at most maxCallDelay after the request arrived. The times
+// that the kernel reports for two sockets can be off by one kernel tick, which is at most maxKernelTick.
 const (
 	maxCallDelay  = 250 * time.Millisecond
 	maxKernelTick = 10 * time.Millisecond
 )
 
-// unanswered returns each process's requests that have had no reply for at least age, judging from the state of its
-// sockets.
+// findUnansweredRequests returns each process's requests that have had no reply for at least age, judging from the
+// state of the process's sockets.
 func (p *pathMeter) unanswered(age time.Duration) map[*Process][]diagnose.Unanswered {
 	sockets := p.sockets()
 	listening := map[string][]netip.AddrPort{}
@@ -45,9 +45,9 @@ func (p *pathMeter) unanswered(age time.Duration) map[*Process][]diagnose.Unansw
 	return all
 }
 
-// owesReply reports whether the last data on an accepted connection was incoming. If data was sent and received in the
-// same kernel tick, the order is unknown. A reply is then owed only if every segment but one has had a reply, and no
-// later ACK shows that the client received something.
+// owesReply reports whether an accepted connection has received a request that it has not answered, that is, whether
+// its last data was incoming. If data was sent and received in the same kernel tick, the order is unknown. A reply is
+// then owed only if every segment but one has had a reply, and no later ACK shows that the client received something.
 func owesReply(c tcpdiag.Conn) bool {
 	switch {
 	case c.SegmentsIn == 0 || c.SendQueue > 0:
@@ -60,7 +60,7 @@ func owesReply(c tcpdiag.Conn) bool {
 	return c.LastReceived < c.LastSent
 }
 
-// awaitsReply reports whether an outgoing connection sent data last.
+// awaitsReply reports whether an outgoing connection has sent data since it last received any.
 func awaitsReply(c tcpdiag.Conn) bool {
 	if c.Segments == 0 {
 		return false

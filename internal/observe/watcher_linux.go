@@ -19,13 +19,13 @@ import (
 
 const (
 	watcherSampleInterval = 200 * time.Millisecond // half the sampling rate of a run, since a watcher is always on
-	// diagnoseInterval is the time between a watcher's automatic diagnoses, which notice a slowdown before it becomes
-	// the baseline.
+	// diagnoseInterval is the time between a watcher's automatic diagnoses. They run periodically so that a slowdown is
+	// noticed before it becomes the baseline.
 	diagnoseInterval = 2 * time.Second
 )
 
-// A Watcher observes subjects continuously and diagnoses current slowdowns. It diagnoses in the process that
-// holds the samples: copying megabytes of them to another would itself slow a small host down.
+// A Watcher observes subjects continuously and diagnoses current slowdowns. The diagnosis runs in the process that
+// holds the samples, because copying megabytes of samples to another process would itself slow a small host down.
 type Watcher struct {
 	Subjects []Subject
 	Clock    clock.Clock
@@ -39,13 +39,13 @@ type Watcher struct {
 	stacks   []run.StackSample
 	requests []run.RequestSample
 	ops      []history.Op
-	err      error // why observation stopped
+	err      error // the error that stopped the observation
 
 	diagnosing sync.Mutex
 	recent     *diagnose.Recent
 }
 
-// Run observes until ctx ends or sampling fails; [Watcher.Diagnose] then returns the error.
+// Run observes the subjects until ctx ends or sampling fails. After a failure, [Watcher.Diagnose] returns the error.
 func (w *Watcher) Run(ctx context.Context) {
 	g, ctx := errgroup.WithContext(ctx)
 	tracer, openErr := requests.Open()
