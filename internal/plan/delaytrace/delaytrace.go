@@ -42,19 +42,19 @@ func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %s", e.File, e.Line,
 
 // A line is a line of input that is neither empty nor a comment, with its line number.
 type line struct {
-	n    int
-	text string
+	number int
+	text   string
 }
 
 // Read parses data, the contents of the file called name, as a trace of delays. Any error is an [*Error].
 func Read(name string, data []byte, o Options) (Trace, error) {
-	lines := contentLines(data)
+	lines := decodeContentLines(data)
 	var t Trace
 	var err *Error
 	switch {
 	case len(lines) == 0:
 		err = &Error{Line: 1, Msg: "the file has no delays", Hint: delayFormatHint}
-	case slices.ContainsFunc(lines, func(l line) bool { return pingReply.MatchString(l.text) }):
+	case slices.ContainsFunc(lines, func(l line) bool { return pingReplyPattern.MatchString(l.text) }):
 		t, err = readPing(lines)
 	default:
 		t, err = readTable(name, lines, o)
@@ -75,13 +75,13 @@ func (t *Trace) add(d time.Duration, line int) {
 
 // decodeContentLines returns the lines of data without comments and empty lines. It accepts any line ending, and
 // decodes UTF-8, UTF-16 with a byte order mark, or else Latin-1.
-func contentLines(data []byte) (out []line) {
+func decodeContentLines(data []byte) (out []line) {
 	var text string
 	switch {
 	case bytes.HasPrefix(data, []byte("\xff\xfe")):
-		text = fromUTF16(data, binary.LittleEndian)
+		text = decodeUTF16(data, binary.LittleEndian)
 	case bytes.HasPrefix(data, []byte("\xfe\xff")):
-		text = fromUTF16(data, binary.BigEndian)
+		text = decodeUTF16(data, binary.BigEndian)
 	case utf8.Valid(data):
 		text = string(data)
 	default:
@@ -93,7 +93,7 @@ func contentLines(data []byte) (out []line) {
 	}
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "", "\x1a", "").Replace(text)
 	for i, s := range strings.Split(text, "\n") {
-		if at := commentStart.FindStringIndex(s); at != nil && !missingValue.MatchString(s[at[0]:]) {
+		if at := commentStartPattern.FindStringIndex(s); at != nil && !spreadsheetErrorPattern.MatchString(s[at[0]:]) {
 			s = s[:at[0]]
 		}
 		if strings.Trim(s, " \t\u00a0,;\"") != "" && !strings.HasPrefix(s, "sep=") {
@@ -104,11 +104,11 @@ func contentLines(data []byte) (out []line) {
 }
 
 var (
-	commentStart = regexp.MustCompile(`^\s*"?//|^"#|(^|\s)#`)
-	missingValue = regexp.MustCompile(`^[\s"]*#(N/A|[A-Z/0]+[!?])`) // a spreadsheet's error value, such as #DIV/0!
+	commentStartPattern     = regexp.MustCompile(`^\s*"?//|^"#|(^|\s)#`)
+	spreadsheetErrorPattern = regexp.MustCompile(`^[\s"]*#(N/A|[A-Z/0]+[!?])`) // a spreadsheet's error value, such as #DIV/0!
 )
 
-func fromUTF16(data []byte, order binary.ByteOrder) string {
+func decodeUTF16(data []byte, order binary.ByteOrder) string {
 	units := make([]uint16, len(data)/2)
 	for i := range units {
 		units[i] = order.Uint16(data[2*i:])
@@ -116,9 +116,9 @@ func fromUTF16(data []byte, order binary.ByteOrder) string {
 	return string(utf16.Decode(units))
 }
 
-// pingReply matches a reply in the output of ping on Linux, BSD, macOS and Windows. It accepts any word in place of
+// pingReplyPattern matches a reply in the output of ping on Linux, BSD, macOS and Windows. It accepts any word in place of
 // "time", which Windows translates.
-var pingReply = regexp.MustCompile(
+var pingReplyPattern = regexp.MustCompile(
 	`(?:[ _]seq=[0-9]+(?: (?:ttl|hlim)=[0-9]+)?|(?i:bytes?|octets)=[0-9]+|^Reply from \S+)` +
 		` \pL+([=<])([0-9]+(?:[.,][0-9]+)?) ?ms\b`)
 
@@ -126,24 +126,24 @@ var pingReply = regexp.MustCompile(
 func readPing(lines []line) (Trace, *Error) {
 	t := Trace{Source: "round trips of ping"}
 	for _, l := range lines {
-		m := pingReply.FindStringSubmatch(l.text)
+		m := pingReplyPattern.FindStringSubmatch(l.text)
 		if m == nil || strings.Contains(l.text, "DUP!") {
 			continue
 		}
 		if m[1] == "<" {
 			return t, &Error{
-				Line: l.n, Msg: fmt.Sprintf("ping reports only that this round trip is below %sms", m[2]),
+				Line: l.number, Msg: fmt.Sprintf("ping reports only that this round trip is below %sms", m[2]),
 				Hint: "record with a ping that prints fractions of a millisecond, or remove such lines",
 			}
 		}
 		d, err := parseInUnit(strings.Replace(m[2], ",", ".", 1), time.Millisecond)
 		if err != nil {
-			return t, &Error{Line: l.n, Msg: err.Error()}
+			return t, &Error{Line: l.number, Msg: err.Error()}
 		}
-		t.add(d, l.n)
+		t.add(d, l.number)
 	}
 	if t.Delays == nil {
-		return t, &Error{Line: lines[0].n, Msg: "ping got only duplicate replies"}
+		return t, &Error{Line: lines[0].number, Msg: "ping got only duplicate replies"}
 	}
 	return t, nil
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-const linuxPing = `PING db (10.0.0.7) 56(84) bytes of data.
+const linuxPingOutput = `PING db (10.0.0.7) 56(84) bytes of data.
 64 bytes from db (10.0.0.7): icmp_seq=1 ttl=64 time=1.5 ms
 From 10.0.0.1 icmp_seq=2 Destination Host Unreachable
 [1700000000.25] 64 bytes from db (10.0.0.7): icmp_seq=3 ttl=64 time=20 ms
@@ -20,12 +20,12 @@ From 10.0.0.1 icmp_seq=2 Destination Host Unreachable
 rtt min/avg/max/mdev = 1.5/10.75/20/9.25 ms
 `
 
-const windowsPing = "Ping wird ausgef\xfchrt f\xfcr 10.0.0.7 mit 32 Bytes Daten:\r\n" +
+const windowsPingOutput = "Ping wird ausgef\xfchrt f\xfcr 10.0.0.7 mit 32 Bytes Daten:\r\n" +
 	"Antwort von 10.0.0.7: Bytes=32 Zeit=2ms TTL=64\r\nZeit\xfcberschreitung der Anforderung.\r\n" +
 	"Antwort von 10.0.0.7: Bytes=32 Zeit=20ms TTL=64\r\n\r\n" +
 	"Ca. Zeitangaben in Millisek.:\r\n    Minimum = 2ms, Maximum = 20ms, Mittelwert = 11ms\r\n"
 
-var validFiles = []struct {
+var validDelayFiles = []struct {
 	name, text string
 	o          Options
 	want       string // the expected delays; "" means 1.5ms and 20ms
@@ -58,12 +58,12 @@ var validFiles = []struct {
 	{name: "job_clat.1.log", text: "1, 1500000, 1, 4096, 0\n3, 20000000, 0, 4096, 0\n"},
 	{name: "job_lat.log", text: "1, 1500, 1, 4096\n3, 20000, 1, 4096\n", o: Options{Unit: "us"}},
 	{name: "offsets_lat.1.log", text: "1, 1500000, 1, 4096, 8192, 0x4000\n3, 20000000, 1, 4096, 0, 0x4000\n"},
-	{name: "ping", text: linuxPing},
-	{name: "ping on Windows", text: windowsPing, want: "[2ms 20ms]"},
+	{name: "ping", text: linuxPingOutput},
+	{name: "ping on Windows", text: windowsPingOutput, want: "[2ms 20ms]"},
 }
 
-func TestRead(t *testing.T) {
-	for _, tt := range validFiles {
+func TestReadParsesDelaysFromListsTablesFioLogsAndPingOutput(t *testing.T) {
+	for _, tt := range validDelayFiles {
 		got, err := Read(tt.name, []byte(tt.text), tt.o)
 		if tt.want == "" {
 			tt.want = "[1.5ms 20ms]"
@@ -75,12 +75,12 @@ func TestRead(t *testing.T) {
 }
 
 // Each error must name its line, and the options that the error's hint suggests must make the file readable.
-func TestReadErrorsNameLineAndRemedy(t *testing.T) {
+func TestDelayFileErrorsGiveLineNumberAndWorkingHint(t *testing.T) {
 	for _, tt := range []struct {
 		name, text string
 		o          Options
 		line       int
-		says       string
+		wantText   string
 		remedy     Options
 	}{
 		{"f", "# nothing\n", Options{}, 1, "no delays", Options{}},
@@ -112,8 +112,8 @@ func TestReadErrorsNameLineAndRemedy(t *testing.T) {
 		got, err := Read(tt.name, []byte(tt.text), tt.o)
 		e, ok := errors.AsType[*Error](err)
 		if !ok || !strings.HasPrefix(e.Error(), fmt.Sprintf("%s:%d: ", tt.name, tt.line)) ||
-			!strings.Contains(e.Msg+e.Hint, tt.says) {
-			t.Errorf("%q: %v, %#v; want line %d and %q", tt.text, got.Delays, err, tt.line, tt.says)
+			!strings.Contains(e.Msg+e.Hint, tt.wantText) {
+			t.Errorf("%q: %v, %#v; want line %d and %q", tt.text, got.Delays, err, tt.line, tt.wantText)
 		}
 		if _, err := Read(tt.name, []byte(tt.text), tt.remedy); tt.remedy != (Options{}) && err != nil {
 			t.Errorf("%q with %+v: %v", tt.text, tt.remedy, err)
@@ -124,7 +124,7 @@ func TestReadErrorsNameLineAndRemedy(t *testing.T) {
 // FuzzRead checks that an error names a line of the file, and that a parsed trace has no negative delay and parses the
 // same when written as a plain list.
 func FuzzRead(f *testing.F) {
-	for _, tt := range validFiles {
+	for _, tt := range validDelayFiles {
 		f.Add(tt.name, tt.text, tt.o.Column, uint8(0))
 	}
 	f.Fuzz(func(t *testing.T, name, text, column string, pick uint8) {

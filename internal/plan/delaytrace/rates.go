@@ -25,7 +25,7 @@ const (
 // ReadRates parses data, the contents of the file called name, as a bandwidth trace: rows of time and rate, or the
 // format of the Mahimahi network emulator. source describes which part of the file was read. Any error is an [*Error].
 func ReadRates(name string, data []byte, o Options) (t plan.RateTrace, source string, _ error) {
-	lines := contentLines(data)
+	lines := decodeContentLines(data)
 	notInteger := func(l line) bool { return !integerPattern.MatchString(strings.TrimSpace(l.text)) }
 	var err *Error
 	switch {
@@ -54,9 +54,9 @@ func readMahimahi(lines []line) (plan.RateTrace, *Error) {
 		times[i], _ = strconv.ParseInt(strings.TrimSpace(l.text), 10, 64)
 		switch {
 		case i > 0 && times[i] < times[i-1]:
-			return nil, &Error{Line: l.n, Msg: "the time is before that of the line above", Hint: hint}
+			return nil, &Error{Line: l.number, Msg: "the time is before that of the line above", Hint: hint}
 		case times[i] > maxTraceLength.Milliseconds() || (i == len(lines)-1 && times[i] == 0):
-			return nil, &Error{Line: l.n, Msg: "the trace must last between 1ms and a year", Hint: hint}
+			return nil, &Error{Line: l.number, Msg: "the trace must last between 1ms and a year", Hint: hint}
 		}
 	}
 	length := times[len(times)-1]
@@ -74,17 +74,17 @@ func readMahimahi(lines []line) (plan.RateTrace, *Error) {
 }
 
 var (
-	timeWord = regexp.MustCompile(`^(t|ts|time|timestamp|date|datetime|elapsed|offset|epoch)$`)
-	rateWord = regexp.MustCompile(`^(bandwidth|bw|rate|bitrate|throughput|goodput|capacity|speed|limit)$`)
-	// rateUnit matches a unit of bandwidth at the end of a cell or of a column's name.
-	rateUnit = regexp.MustCompile(
+	timeColumnWordPattern = regexp.MustCompile(`^(t|ts|time|timestamp|date|datetime|elapsed|offset|epoch)$`)
+	rateColumnWordPattern = regexp.MustCompile(`^(bandwidth|bw|rate|bitrate|throughput|goodput|capacity|speed|limit)$`)
+	// rateUnitPattern matches a unit of bandwidth at the end of a cell or of a column's name.
+	rateUnitPattern = regexp.MustCompile(
 		`(?i)(?:^|\PL)(([kmgt]i?)?(bits?|bytes?|b)(?:ps|(?: ?/ ?|[_ ]per[_ ]|_)s(?:ec(?:ond)?)?)|[kmgt]bit)[)\]）]?$`)
 )
 
 // cutRateUnit removes a bandwidth unit from the end of text, and returns the unit's value in bit/s. The value is 0 if
 // there is no unit, or if the unit could mean either bits or bytes.
 func cutRateUnit(text string) (rest string, bits float64) {
-	m := rateUnit.FindStringSubmatch(text)
+	m := rateUnitPattern.FindStringSubmatch(text)
 	if m == nil {
 		return text, 0
 	}
@@ -106,40 +106,40 @@ func isRateUnit(text string) bool {
 }
 
 func isRateColumn(name string) bool {
-	return rateUnit.MatchString(name) || slices.ContainsFunc(wordsOf(name), rateWord.MatchString)
+	return rateUnitPattern.MatchString(name) || slices.ContainsFunc(splitIntoWords(name), rateColumnWordPattern.MatchString)
 }
 
 func isTimeColumn(name string) bool {
-	return !isRateColumn(name) && (unitOfColumn(name) != 0 || slices.ContainsFunc(wordsOf(name), timeWord.MatchString))
+	return !isRateColumn(name) && (timeUnitOfColumn(name) != 0 || slices.ContainsFunc(splitIntoWords(name), timeColumnWordPattern.MatchString))
 }
 
 func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ *Error) {
 	t := parseTable(lines, detectDelimiter(lines, o))
 	if len(t.rows) == 0 {
 		msg := fmt.Sprintf("%.40q is not a time and a rate", lines[0].text)
-		return nil, "", &Error{Line: lines[0].n, Msg: msg, Hint: rateFormatHint}
+		return nil, "", &Error{Line: lines[0].number, Msg: msg, Hint: rateFormatHint}
 	}
 	if err := t.rejectSummaryRows("rate"); err != nil {
 		return nil, "", err
 	}
-	used, err := t.usedColumns("")
+	used, err := t.findUsedColumns("")
 	if err != nil {
 		return nil, "", err
 	}
 	if len(used) < 2 {
 		return nil, "", &Error{Line: t.rows[0].line, Msg: "the file has only one column", Hint: rateFormatHint}
 	}
-	at := max(slices.IndexFunc(used, func(i int) bool { return isTimeColumn(t.header.at(i)) }), 0)
+	at := max(slices.IndexFunc(used, func(i int) bool { return isTimeColumn(t.header.cellAt(i)) }), 0)
 	timeColumn := used[at]
 	rateColumn, err := t.selectColumn(o.Column, slices.Delete(used, at, at+1), "rate", isRateColumn)
 	if err != nil {
 		return nil, "", err
 	}
-	times, assumed, err := t.times(timeColumn, o)
+	times, assumed, err := t.parseTimeColumn(timeColumn, o)
 	if err != nil {
 		return nil, "", err
 	}
-	rates, err := t.rates(rateColumn, o)
+	rates, err := t.parseRateColumn(rateColumn, o)
 	if err != nil {
 		return nil, "", err
 	}
@@ -151,7 +151,7 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 			Hint: fmt.Sprintf("truncate it, for example with head -n %d", line-1),
 		}
 	}
-	name := cmp.Or(t.header.at(rateColumn), strconv.Itoa(rateColumn+1))
+	name := cmp.Or(t.header.cellAt(rateColumn), strconv.Itoa(rateColumn+1))
 	return trace, fmt.Sprintf("column %.40s%s", name, assumed), nil
 }
 
@@ -179,13 +179,13 @@ func averageIntoSteps(times []time.Duration, rates []float64) (t plan.RateTrace)
 
 // timestampLayouts are the accepted formats of dates and times of day. Formats in which the order of day and month is
 // ambiguous are left out.
-var clockLayouts = []string{
+var timestampLayouts = []string{
 	time.RFC3339, "2006-01-02T15:04:05", time.DateTime, "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04",
 	"2006/01/02 15:04:05", time.TimeOnly,
 }
 
-func parseClock(text string) (time.Time, bool) {
-	for _, layout := range clockLayouts {
+func parseTimestamp(text string) (time.Time, bool) {
+	for _, layout := range timestampLayouts {
 		if at, err := time.Parse(layout, text); err == nil {
 			return at, true
 		}
@@ -193,24 +193,24 @@ func parseClock(text string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// unixUnits maps the number of digits of a Unix timestamp in this century to its unit.
-var unixUnits = map[int]string{13: "ms", 16: "us", 19: "ns"}
+// unixTimeUnitByDigits maps the number of digits of a Unix timestamp in this century to its unit.
+var unixTimeUnitByDigits = map[int]string{13: "ms", 16: "us", 19: "ns"}
 
-// serialDate matches a present-day date as spreadsheets store it: as the number of days since 1900.
-var serialDate = regexp.MustCompile(`^[3-5][0-9]{4}([.,][0-9]+)?$`)
+// spreadsheetDatePattern matches a present-day date as spreadsheets store it: as the number of days since 1900.
+var spreadsheetDatePattern = regexp.MustCompile(`^[3-5][0-9]{4}([.,][0-9]+)?$`)
 
 // parseTimeColumn returns the times in a column, relative to its first row. If the file does not name their unit,
 // assumed describes the unit that was used.
-func (t table) times(column int, o Options) (times []time.Duration, assumed string, _ *Error) {
-	cells := t.cellsOf(column)
-	mark, err := decimalMark(cells, t.delimiter, o.Decimal)
+func (t table) parseTimeColumn(column int, o Options) (times []time.Duration, assumed string, _ *Error) {
+	cells := t.cellsInColumn(column)
+	mark, err := detectDecimalMark(cells, t.delimiter, o.Decimal)
 	if err != nil {
 		return nil, "", err
 	}
-	unit := unitOfColumn(t.header.at(column))
-	if m := numberWithUnit.FindStringSubmatch(cells[len(cells)-1].text); unit == 0 && m != nil && m[2] == "" {
+	unit := timeUnitOfColumn(t.header.cellAt(column))
+	if m := numberWithUnitPattern.FindStringSubmatch(cells[len(cells)-1].text); unit == 0 && m != nil && m[2] == "" {
 		whole, _, _ := strings.Cut(m[1], mark)
-		if serialDate.MatchString(cells[0].text) && serialDate.MatchString(m[1]) && whole != m[1] {
+		if spreadsheetDatePattern.MatchString(cells[0].text) && spreadsheetDatePattern.MatchString(m[1]) && whole != m[1] {
 			return nil, "", &Error{
 				Line: cells[0].line, Msg: fmt.Sprintf("%.40q may be seconds or a spreadsheet's date", cells[0].text),
 				Hint: "name the column time (s), or format its dates as 2024-05-17 12:00:03",
@@ -218,14 +218,14 @@ func (t table) times(column int, o Options) (times []time.Duration, assumed stri
 		}
 		name := "s"
 		if integerPattern.MatchString(whole) {
-			name = cmp.Or(unixUnits[len(whole)], name)
+			name = cmp.Or(unixTimeUnitByDigits[len(whole)], name)
 		}
-		unit = unitNamed(name)
+		unit = lookupTimeUnit(name)
 		assumed = ", times in " + name
 	}
 	var first time.Time
 	for i, c := range cells {
-		at, ok := parseClock(c.text)
+		at, ok := parseTimestamp(c.text)
 		if !ok {
 			d, err := parseCell(c, mark, unit)
 			if err != nil {
@@ -250,27 +250,27 @@ func (t table) times(column int, o Options) (times []time.Duration, assumed stri
 }
 
 // parseRateColumn returns a column's rates in bit/s.
-func (t table) rates(column int, o Options) ([]float64, *Error) {
-	_, named := cutRateUnit(t.header.at(column))
+func (t table) parseRateColumn(column int, o Options) ([]float64, *Error) {
+	_, named := cutRateUnit(t.header.cellAt(column))
 	_, option := cutRateUnit(o.Unit)
 	if named != 0 && option != 0 && named != option {
-		return nil, t.unitConflictError(t.header.at(column), o.Unit)
+		return nil, t.unitConflictError(t.header.cellAt(column), o.Unit)
 	}
-	cells := t.cellsOf(column)
+	cells := t.cellsInColumn(column)
 	rates := make([]float64, len(cells))
 	for i, c := range cells {
 		cells[i].text, rates[i] = cutRateUnit(c.text)
 	}
-	mark, err := decimalMark(cells, t.delimiter, o.Decimal)
+	mark, err := detectDecimalMark(cells, t.delimiter, o.Decimal)
 	if err != nil {
 		return nil, err
 	}
 	for i, c := range cells {
 		invalid := &Error{
-			Line: c.line, Msg: fmt.Sprintf("%.40q is not a rate", t.rows[i].at(column)),
+			Line: c.line, Msg: fmt.Sprintf("%.40q is not a rate", t.rows[i].cellAt(column)),
 			Hint: rateFormatHint,
 		}
-		m := numberWithUnit.FindStringSubmatch(c.text)
+		m := numberWithUnitPattern.FindStringSubmatch(c.text)
 		if c.text == "" {
 			return nil, &Error{Line: c.line, Msg: "the rate is missing", Hint: "fill it in, or remove the line"}
 		} else if m == nil || m[2] != "" {

@@ -8,23 +8,23 @@ import (
 	"brownout/internal/plan"
 )
 
-const twoRates = "0s 10Mbit/s, 3s 500kbit/s"
+const twoStepRateTrace = "0s 10Mbit/s, 3s 500kbit/s"
 
-var rateFiles = []struct {
+var rateFileCases = []struct {
 	text string
 	o    Options
 	want string // the expected trace, or a prefix of the expected error
 }{
-	{"time (s),bandwidth (Mbit/s)\n0,10\n3,0.5\n", Options{}, twoRates},
-	{"Link A\nMbps;time_ms\n10;1000\n0,5;4000\n", Options{}, twoRates},
-	{"time,rate\ns,kbit/s\n0,10000\n3,500\n", Options{}, twoRates},
-	{"0s 10 Mbit/s\n3s 500kbps\n", Options{}, twoRates},
-	{"0.0\t10\n3.0\t0.5\n", Options{Unit: "Mbit/s"}, twoRates},
-	{"ts,bytes_per_second\n1700000000000,1250000\n1700000003000,62500\n", Options{}, twoRates},
+	{"time (s),bandwidth (Mbit/s)\n0,10\n3,0.5\n", Options{}, twoStepRateTrace},
+	{"Link A\nMbps;time_ms\n10;1000\n0,5;4000\n", Options{}, twoStepRateTrace},
+	{"time,rate\ns,kbit/s\n0,10000\n3,500\n", Options{}, twoStepRateTrace},
+	{"0s 10 Mbit/s\n3s 500kbps\n", Options{}, twoStepRateTrace},
+	{"0.0\t10\n3.0\t0.5\n", Options{Unit: "Mbit/s"}, twoStepRateTrace},
+	{"ts,bytes_per_second\n1700000000000,1250000\n1700000003000,62500\n", Options{}, twoStepRateTrace},
 	{
 		"Time,rx,tx\n2024-05-17 23:59:59,1,1250\n2024-05-18 00:00:02,1,62.5",
 		Options{Column: "tx", Unit: "kByte/s"},
-		twoRates,
+		twoStepRateTrace,
 	},
 	{"0ms,1Mbit/s\n50ms,3Mbit/s\n100ms,0\n", Options{}, "0s 2Mbit/s, 100ms 0bit/s"},
 	{"1\n", Options{}, "0s 12Mbit/s"},
@@ -39,8 +39,8 @@ var rateFiles = []struct {
 	{"t,rx Mbps,tx Mbps\n0,1,2\n", Options{}, "f:1: the file has several columns"},
 }
 
-func TestReadRates(t *testing.T) {
-	for _, tt := range rateFiles {
+func TestReadRatesParsesBandwidthTablesAndRejectsInvalidRows(t *testing.T) {
+	for _, tt := range rateFileCases {
 		trace, _, err := ReadRates("f", []byte(tt.text), tt.o)
 		if (err == nil && trace.String() != tt.want) || (err != nil && !strings.HasPrefix(err.Error(), tt.want)) {
 			t.Errorf("%q: %v, %v; want %s", tt.text, trace, err, tt.want)
@@ -51,7 +51,7 @@ func TestReadRates(t *testing.T) {
 // FuzzReadRates checks that each trace that ReadRates returns survives formatting and parsing, and that each of its
 // steps is active again one period later.
 func FuzzReadRates(f *testing.F) {
-	for _, tt := range rateFiles {
+	for _, tt := range rateFileCases {
 		f.Add(tt.text, tt.o.Unit)
 	}
 	f.Fuzz(func(t *testing.T, text, unit string) {

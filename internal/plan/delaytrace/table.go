@@ -24,7 +24,7 @@ type row struct {
 	cells []string
 }
 
-func (r row) at(column int) string {
+func (r row) cellAt(column int) string {
 	if column < len(r.cells) {
 		return r.cells[column]
 	}
@@ -34,11 +34,11 @@ func (r row) at(column int) string {
 // hasOnlyUnits reports whether the row holds only units. Some tables have such a row below their header.
 func (r row) hasOnlyUnits() bool {
 	return !slices.ContainsFunc(r.cells, func(c string) bool {
-		return c != "" && !isRateUnit(c) && unitNamed(strings.Trim(c, "()[]")) == 0
+		return c != "" && !isRateUnit(c) && lookupTimeUnit(strings.Trim(c, "()[]")) == 0
 	})
 }
 
-var summaryLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|average|avg|mean|median|min|max):?$`)
+var summaryLabelPattern = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|average|avg|mean|median|min|max):?$`)
 
 // A table holds a file's data rows and its header, which is the last row of names above the data.
 type table struct {
@@ -52,12 +52,12 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 	t := parseTable(lines, detectDelimiter(lines, o))
 	if len(t.rows) == 0 {
 		return Trace{}, &Error{
-			Line: lines[0].n, Msg: fmt.Sprintf("%.40q is not a duration", lines[0].text),
+			Line: lines[0].number, Msg: fmt.Sprintf("%.40q is not a duration", lines[0].text),
 			Hint: delayFormatHint,
 		}
 	}
 	if t.commasMayBeDecimal() && o.Column == "" && o.Decimal == "" {
-		if len(t.header.cells) != 1 || (!isDelayColumn(t.header.cells[0]) && unitOfColumn(t.header.cells[0]) == 0) {
+		if len(t.header.cells) != 1 || (!isDelayColumn(t.header.cells[0]) && timeUnitOfColumn(t.header.cells[0]) == 0) {
 			r := t.rows[slices.IndexFunc(t.rows, func(r row) bool { return len(r.cells) > 1 })]
 			return Trace{}, &Error{
 				Line: r.line, Msg: fmt.Sprintf("%.40q may be one number or two columns", strings.Join(r.cells, ",")),
@@ -70,8 +70,8 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 	if err := t.rejectSummaryRows("delay"); err != nil {
 		return out, err
 	}
-	unit := unitNamed(o.Unit)
-	if t.isFio() && o.Column == "" {
+	unit := lookupTimeUnit(o.Unit)
+	if t.isFioLog() && o.Column == "" {
 		if err := checkFioName(name, t.rows[0].line); err != nil {
 			return out, err
 		}
@@ -79,16 +79,16 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 		unit = cmp.Or(unit, time.Nanosecond)
 		out.Source = "latencies of fio"
 	}
-	cells, title, source, err := t.delayCells(o.Column)
+	cells, title, source, err := t.selectDelayCells(o.Column)
 	if err != nil {
 		return out, err
 	}
 	out.Source = cmp.Or(out.Source, source)
-	headerUnit := unitOfColumn(title)
+	headerUnit := timeUnitOfColumn(title)
 	if headerUnit != 0 && unit != 0 && headerUnit != unit {
 		return out, t.unitConflictError(title, o.Unit)
 	}
-	mark, err := decimalMark(cells, t.delimiter, o.Decimal)
+	mark, err := detectDecimalMark(cells, t.delimiter, o.Decimal)
 	if err != nil {
 		return out, err
 	}
@@ -102,7 +102,7 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 	return out, nil
 }
 
-var quotedText = regexp.MustCompile(`"[^"]*"`)
+var quotedTextPattern = regexp.MustCompile(`"[^"]*"`)
 
 // detectDelimiter returns the first delimiter that occurs outside of quotes in at least half of the lines with digits,
 // or "" if there is none.
@@ -115,12 +115,12 @@ func detectDelimiter(lines []line, o Options) string {
 				continue
 			}
 			withDigits++
-			if strings.Contains(quotedText.ReplaceAllString(strings.Trim(l.text, " \t"), "x"), d) {
+			if strings.Contains(quotedTextPattern.ReplaceAllString(strings.Trim(l.text, " \t"), "x"), d) {
 				withDelimiter++
 			}
 		}
 		if withDelimiter > 0 && 2*withDelimiter >= withDigits && (d != "," || o.Decimal != "comma" ||
-			quotedText.MatchString(lines[len(lines)-1].text)) {
+			quotedTextPattern.MatchString(lines[len(lines)-1].text)) {
 			return d
 		}
 	}
@@ -131,9 +131,9 @@ func detectDelimiter(lines []line, o Options) string {
 func parseTable(lines []line, delimiter string) table {
 	t := table{delimiter: delimiter}
 	for _, l := range lines {
-		r := row{l.n, splitCells(l.text, delimiter)}
+		r := row{l.number, splitCells(l.text, delimiter)}
 		switch {
-		case len(t.rows) > 0 || t.hasValues(r, l.text):
+		case len(t.rows) > 0 || t.isDataRow(r, l.text):
 			t.rows = append(t.rows, r)
 		case len(r.cells) <= len(t.header.cells) && r.hasOnlyUnits():
 			for i, unit := range r.cells {
@@ -151,12 +151,12 @@ func parseTable(lines []line, delimiter string) table {
 
 // isDataRow reports whether r is a data row and not a title. A number in the middle of a line of words does not make
 // the line a data row.
-func (t table) hasValues(r row, text string) bool {
+func (t table) isDataRow(r row, text string) bool {
 	if t.delimiter == "" || !strings.Contains(text, t.delimiter) {
-		return startsAsValue.MatchString(r.at(0)) || (len(r.cells) == 2 && numberWithUnit.MatchString(r.at(1)) &&
-			unitOfColumn(strings.TrimLeft(r.at(1), "0123456789.,")) != 0)
+		return valueStartPattern.MatchString(r.cellAt(0)) || (len(r.cells) == 2 && numberWithUnitPattern.MatchString(r.cellAt(1)) &&
+			timeUnitOfColumn(strings.TrimLeft(r.cellAt(1), "0123456789.,")) != 0)
 	}
-	return slices.ContainsFunc(r.cells, startsAsValue.MatchString)
+	return slices.ContainsFunc(r.cells, valueStartPattern.MatchString)
 }
 
 // splitCells returns the cells of a line. A separate unit after a number, or a word in brackets after a name, is joined
@@ -176,8 +176,8 @@ func splitCells(text, delimiter string) (cells []string) {
 	for _, f := range fields {
 		f = strings.TrimSpace(f)
 		last := len(cells) - 1
-		afterNumber := (last >= 0 && unitNamed(f) != 0 && numberWithUnit.MatchString(cells[last]+f)) ||
-			(last >= 0 && isRateUnit(f) && numberWithUnit.MatchString(cells[last]))
+		afterNumber := (last >= 0 && lookupTimeUnit(f) != 0 && numberWithUnitPattern.MatchString(cells[last]+f)) ||
+			(last >= 0 && isRateUnit(f) && numberWithUnitPattern.MatchString(cells[last]))
 		if afterNumber || (last >= 0 && delimiter == "" && strings.IndexAny(f, "([") == 0) {
 			cells[last] += " " + f
 		} else {
@@ -212,9 +212,9 @@ func (t table) commasMayBeDecimal() bool {
 	return pairs > 0
 }
 
-// isFio reports whether the first row has the columns of a fio log: time, value, direction, block size and possibly
+// isFioLog reports whether the first row has the columns of a fio log: time, value, direction, block size and possibly
 // more.
-func (t table) isFio() bool {
+func (t table) isFioLog() bool {
 	if t.delimiter != "," || len(t.header.cells) > 1 {
 		return false
 	}
@@ -228,7 +228,7 @@ func (t table) isFio() bool {
 // log from fio's other logs.
 func checkFioName(name string, line int) *Error {
 	has := func(words ...string) bool {
-		return slices.ContainsFunc(wordsOf(filepath.Base(name)),
+		return slices.ContainsFunc(splitIntoWords(filepath.Base(name)),
 			func(w string) bool { return slices.Contains(words, w) })
 	}
 	switch {
@@ -246,16 +246,16 @@ func checkFioName(name string, line int) *Error {
 	}
 }
 
-var delayWord = regexp.MustCompile(`^([cs]?lat|laten.*|delays?|rtt|duration|elapsed|took|await|response)$`)
+var delayColumnWordPattern = regexp.MustCompile(`^([cs]?lat|laten.*|delays?|rtt|duration|elapsed|took|await|response)$`)
 
 // isDelayColumn reports whether a column's name indicates that it holds delays.
 func isDelayColumn(name string) bool {
-	return slices.ContainsFunc(wordsOf(name), delayWord.MatchString)
+	return slices.ContainsFunc(splitIntoWords(name), delayColumnWordPattern.MatchString)
 }
 
 // selectDelayCells returns the cells that hold the delays, the name of their column, and their [Trace.Source]. want is
 // the value of [Options.Column].
-func (t table) delayCells(want string) (cells []cell, title, source string, err *Error) {
+func (t table) selectDelayCells(want string) (cells []cell, title, source string, err *Error) {
 	if want == "all" || (want == "" && len(t.rows) == 1 && len(t.header.cells) <= 1) {
 		for _, r := range t.rows {
 			for _, text := range r.cells {
@@ -269,7 +269,7 @@ func (t table) delayCells(want string) (cells []cell, title, source string, err 
 		}
 		return cells, title, "", nil
 	}
-	used, err := t.usedColumns("; for a list over several lines write column: all beside trace")
+	used, err := t.findUsedColumns("; for a list over several lines write column: all beside trace")
 	if err != nil {
 		return nil, "", "", err
 	}
@@ -281,21 +281,21 @@ func (t table) delayCells(want string) (cells []cell, title, source string, err 
 		return nil, "", "", err
 	}
 	if len(used) > 1 {
-		source = fmt.Sprintf("column %.40s", cmp.Or(t.header.at(i), strconv.Itoa(i+1)))
+		source = fmt.Sprintf("column %.40s", cmp.Or(t.header.cellAt(i), strconv.Itoa(i+1)))
 	}
-	return t.cellsOf(i), t.header.at(i), source, nil
+	return t.cellsInColumn(i), t.header.cellAt(i), source, nil
 }
 
-func (t table) cellsOf(column int) (cells []cell) {
+func (t table) cellsInColumn(column int) (cells []cell) {
 	for _, r := range t.rows {
-		cells = append(cells, cell{r.line, r.at(column)})
+		cells = append(cells, cell{r.line, r.cellAt(column)})
 	}
 	return cells
 }
 
 // findUsedColumns returns the indexes of the non-empty columns. It clears t's header if the header is only a title. If
 // a row has too many columns, it returns an error, and appends hint to that error's hint.
-func (t *table) usedColumns(hint string) (used []int, _ *Error) {
+func (t *table) findUsedColumns(hint string) (used []int, _ *Error) {
 	width := len(t.rows[0].cells)
 	if len(t.header.cells) > 1 {
 		width = len(t.header.cells)
@@ -310,7 +310,7 @@ func (t *table) usedColumns(hint string) (used []int, _ *Error) {
 		}
 	}
 	for i := range width {
-		if t.header.at(i) != "" || slices.ContainsFunc(t.rows, func(r row) bool { return r.at(i) != "" }) {
+		if t.header.cellAt(i) != "" || slices.ContainsFunc(t.rows, func(r row) bool { return r.cellAt(i) != "" }) {
 			used = append(used, i)
 		}
 	}
@@ -324,7 +324,7 @@ func (t *table) usedColumns(hint string) (used []int, _ *Error) {
 // quantity in the error.
 func (t table) rejectSummaryRows(noun string) *Error {
 	for _, r := range t.rows {
-		if i := slices.IndexFunc(r.cells, summaryLabel.MatchString); i >= 0 {
+		if i := slices.IndexFunc(r.cells, summaryLabelPattern.MatchString); i >= 0 {
 			return &Error{
 				Line: r.line, Msg: fmt.Sprintf("the row %q is a summary, not a recorded %s", r.cells[i], noun),
 				Hint: "remove the line, or start it with #",
@@ -347,12 +347,12 @@ func (t table) selectColumn(want string, used []int, noun string, matches func(n
 	var found []int
 	var names []string
 	for _, i := range used {
-		name := t.header.at(i)
+		name := t.header.cellAt(i)
 		if (want == "" && (len(used) == 1 || matches(name))) || want == strconv.Itoa(i+1) ||
 			(want != "" && strings.EqualFold(want, name)) {
 			found = append(found, i)
 		}
-		names = append(names, fmt.Sprintf("%d (%.30s)", i+1, cmp.Or(name, t.rows[0].at(i))))
+		names = append(names, fmt.Sprintf("%d (%.30s)", i+1, cmp.Or(name, t.rows[0].cellAt(i))))
 	}
 	if len(found) == 1 {
 		return found[0], nil

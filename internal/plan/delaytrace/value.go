@@ -10,8 +10,8 @@ import (
 	"unicode"
 )
 
-// units maps the names of time units, in lower case and singular, to their durations.
-var units = map[string]time.Duration{
+// timeUnitsByName maps the names of time units, in lower case and singular, to their durations.
+var timeUnitsByName = map[string]time.Duration{
 	"ns": time.Nanosecond, "nsec": time.Nanosecond, "nanosecond": time.Nanosecond, "nano": time.Nanosecond,
 	"us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond, "usec": time.Microsecond,
 	"microsecond": time.Microsecond, "micro": time.Microsecond,
@@ -20,51 +20,51 @@ var units = map[string]time.Duration{
 }
 
 // lookupTimeUnit returns the duration of the time unit with the given name, or 0 if there is no such unit.
-func unitNamed(name string) time.Duration {
+func lookupTimeUnit(name string) time.Duration {
 	name = strings.ToLower(name)
-	if u, ok := units[name]; ok || len(name) <= 3 {
+	if u, ok := timeUnitsByName[name]; ok || len(name) <= 3 {
 		return u
 	}
-	return units[strings.TrimSuffix(name, "s")]
+	return timeUnitsByName[strings.TrimSuffix(name, "s")]
 }
 
 var camelCaseBoundary = regexp.MustCompile(`(\p{Ll})(\p{Lu})`)
 
-// wordsOf splits a column's name into lower-case words: "p99Latency_ms" becomes p99, latency and ms.
-func wordsOf(name string) []string {
+// splitIntoWords splits a column's name into lower-case words: "p99Latency_ms" becomes p99, latency and ms.
+func splitIntoWords(name string) []string {
 	return strings.FieldsFunc(strings.ToLower(camelCaseBoundary.ReplaceAllString(name, "$1 $2")), func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '/' && r != '\''
 	})
 }
 
-// unitOfColumn returns the unit at the end of a column's name, as in "latency (ms)" or "lat_us", or 0.
-func unitOfColumn(name string) time.Duration {
-	if words := wordsOf(name); len(words) > 0 {
-		return unitNamed(words[len(words)-1])
+// timeUnitOfColumn returns the unit at the end of a column's name, as in "latency (ms)" or "lat_us", or 0.
+func timeUnitOfColumn(name string) time.Duration {
+	if words := splitIntoWords(name); len(words) > 0 {
+		return lookupTimeUnit(words[len(words)-1])
 	}
 	return 0
 }
 
 var (
-	// numberWithUnit captures a cell's number and its unit. Spaces and apostrophes may separate thousands.
-	numberWithUnit = regexp.MustCompile(`^([+-]?[.,]?[0-9](?:[0-9.,]|['’ \x{a0}\x{202f}][0-9]{3})*(?:[eE][+-]?[0-9]+)?)` +
+	// numberWithUnitPattern captures a cell's number and its unit. Spaces and apostrophes may separate thousands.
+	numberWithUnitPattern = regexp.MustCompile(`^([+-]?[.,]?[0-9](?:[0-9.,]|['’ \x{a0}\x{202f}][0-9]{3})*(?:[eE][+-]?[0-9]+)?)` +
 		`[ \x{a0}\x{202f}]*(\pL*)$`)
 	digitGroupRemover = strings.NewReplacer("'", "", "’", "", " ", "", "\u00a0", "", "\u202f", "")
 	// thousandsPatterns maps the comma and the point each to a pattern that matches the numbers in which that character
 	// can be the thousands separator.
-	groupedBy = map[string]*regexp.Regexp{
+	thousandsPatterns = map[string]*regexp.Regexp{
 		",": regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`),
 		".": regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}(\.[0-9]{3})+(,[0-9]*)?$`),
 	}
-	otherMark = map[string]string{",": ".", ".": ","}
+	otherDecimalMark = map[string]string{",": ".", ".": ","}
 	// valueStartPattern matches a cell that is meant to be a value, even if the value is invalid.
-	startsAsValue = regexp.MustCompile(`^[-+−<>~]?[.,]?[0-9]|^#[A-Z]|^(?i:nan|n/a|null|inf)$`)
+	valueStartPattern = regexp.MustCompile(`^[-+−<>~]?[.,]?[0-9]|^#[A-Z]|^(?i:nan|n/a|null|inf)$`)
 )
 
 // detectDecimalMark returns the decimal separator of a column, "." or ",". A number such as 1,234 is ambiguous, and the
 // first such cell is an error unless another cell reveals the separator. 1.234 counts as ambiguous only in files
 // delimited by semicolons, which come from locales where the point separates thousands.
-func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
+func detectDecimalMark(cells []cell, delimiter, option string) (string, *Error) {
 	switch option {
 	case "comma":
 		return ",", nil
@@ -73,7 +73,7 @@ func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
 	}
 	var ambiguous *cell
 	for _, c := range cells {
-		m := numberWithUnit.FindStringSubmatch(c.text)
+		m := numberWithUnitPattern.FindStringSubmatch(c.text)
 		if m == nil {
 			continue
 		}
@@ -84,8 +84,8 @@ func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
 		}
 		switch mark := digits[at : at+1]; {
 		case strings.Count(digits, mark) > 1:
-			return otherMark[mark], nil
-		case !groupedBy[mark].MatchString(digits):
+			return otherDecimalMark[mark], nil
+		case !thousandsPatterns[mark].MatchString(digits):
 			return mark, nil
 		case ambiguous == nil && (mark == "," || delimiter == ";"):
 			ambiguous = &c
@@ -110,8 +110,8 @@ func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) 
 	if c.text == "" {
 		return fail("fill it in, or remove the line", "the delay is missing")
 	}
-	m := numberWithUnit.FindStringSubmatch(c.text)
-	if m == nil || (m[2] != "" && unitNamed(m[2]) == 0) {
+	m := numberWithUnitPattern.FindStringSubmatch(c.text)
+	if m == nil || (m[2] != "" && lookupTimeUnit(m[2]) == 0) {
 		// accept Go's compound durations, such as 1m0.5s
 		if d, err := time.ParseDuration(c.text); err == nil && d >= 0 && mark == "." {
 			return d, nil
@@ -123,7 +123,7 @@ func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) 
 		return 0, mixed
 	}
 	if m[2] != "" {
-		unit = unitNamed(m[2])
+		unit = lookupTimeUnit(m[2])
 	}
 	if unit == 0 && digits != "0" {
 		return fail("write unit: ms (or ns, us, s) beside trace, or "+delayFormatHint, "%.40q has no unit", c.text)
@@ -138,7 +138,7 @@ func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) 
 // normalizeNumber rewrites the digits of a cell with a decimal point and without thousands separators.
 func normalizeNumber(c cell, digits, mark string) (string, *Error) {
 	digits = digitGroupRemover.Replace(digits)
-	if other := otherMark[mark]; groupedBy[other].MatchString(digits) {
+	if other := otherDecimalMark[mark]; thousandsPatterns[other].MatchString(digits) {
 		digits = strings.ReplaceAll(digits, other, "")
 	} else if strings.Contains(digits, other) {
 		return "", &Error{
