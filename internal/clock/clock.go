@@ -9,15 +9,15 @@ import "time"
 
 // A Clock measures the time since a run's time zero. The zero value is not usable.
 type Clock struct {
-	anchor time.Time     // reference time, with a monotonic reading
-	offset time.Duration // time since the run's time zero, at the moment of anchor
-	zero   int64
+	anchor  time.Time     // reference time, with a monotonic reading
+	offset  time.Duration // time since the run's time zero, at the moment of anchor
+	rawZero int64
 }
 
 // At returns the clock whose time zero is the given raw CLOCK_MONOTONIC reading, in ns.
 func At(zero int64) Clock {
 	anchor, raw := readClocks()
-	return Clock{anchor: anchor, offset: time.Duration(raw - zero), zero: zero}
+	return Clock{anchor: anchor, offset: time.Duration(raw - zero), rawZero: zero}
 }
 
 // Raw reads CLOCK_MONOTONIC in ns.
@@ -25,7 +25,7 @@ func Raw() int64 { _, raw := readClocks(); return raw }
 
 // Zero returns the raw CLOCK_MONOTONIC reading of the run's time zero. Another process can pass it to [At] to get the
 // same clock.
-func (c Clock) Zero() int64 { return c.zero }
+func (c Clock) Zero() int64 { return c.rawZero }
 
 // Now returns the time since the run's time zero. The result is negative before time zero.
 func (c Clock) Now() time.Duration { return time.Since(c.anchor) + c.offset }

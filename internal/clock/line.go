@@ -16,23 +16,23 @@ const Never time.Duration = 1 << 61
 type Line struct {
 	clock Clock
 
-	mu       sync.Mutex
-	delays   []delay       // the delays that earlier pauses added, in order
-	heldFrom time.Duration // plan time from which events are postponed; [Never] if not paused
-	change   chan struct{} // closed and replaced whenever delays or pausedFrom changes
+	mu         sync.Mutex
+	delays     []delay       // the delays that earlier pauses added, in order
+	pausedFrom time.Duration // plan time from which events are postponed; [Never] if not paused
+	changed    chan struct{} // closed and replaced whenever delays or pausedFrom changes
 }
 
 // A delay postpones all plan times at or after from by the given length.
-type delay struct{ from, by time.Duration }
+type delay struct{ from, length time.Duration }
 
 // NewLine returns the timeline of a plan that starts at the zero of c.
-func NewLine(c Clock) *Line { return &Line{clock: c, heldFrom: Never, change: make(chan struct{})} }
+func NewLine(c Clock) *Line { return &Line{clock: c, pausedFrom: Never, changed: make(chan struct{})} }
 
 // At returns the clock time at which plan time t is due, or [Never] if the timeline is paused at or before t.
 func (l *Line) At(t time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if t >= l.heldFrom {
+	if t >= l.pausedFrom {
 		return Never
 	}
 	return l.atLocked(t)
@@ -45,7 +45,7 @@ func (l *Line) atLocked(t time.Duration) time.Duration {
 	sum := t
 	for _, d := range l.delays {
 		if t >= d.from {
-			sum += d.by
+			sum += d.length
 		}
 	}
 	return sum
@@ -63,20 +63,20 @@ func (l *Line) nowLocked() time.Duration {
 	for _, d := range slices.Backward(l.delays) {
 		after := l.atLocked(d.from)
 		if now >= after {
-			return min(now-after+d.from, l.heldFrom)
+			return min(now-after+d.from, l.pausedFrom)
 		}
-		if now >= after-d.by { // the timeline was paused at this clock time
+		if now >= after-d.length { // the timeline was paused at this clock time
 			return d.from
 		}
 	}
-	return min(now, l.heldFrom)
+	return min(now, l.pausedFrom)
 }
 
 // Hold pauses the timeline: it postpones all plan times from the given future time on, until [Line.Release] is called.
 func (l *Line) Hold(from time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.heldFrom = from
+	l.pausedFrom = from
 	l.notifyChange()
 }
 
@@ -87,11 +87,11 @@ func (l *Line) Release() time.Duration { return l.ReleaseAt(l.clock.Now()) }
 func (l *Line) ReleaseAt(t time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	from := l.heldFrom
+	from := l.pausedFrom
 	if from == Never {
 		return 0
 	}
-	l.heldFrom = Never
+	l.pausedFrom = Never
 	by := max(t-l.atLocked(from), 0)
 	if by > 0 {
 		l.delays = append(l.delays, delay{from, by})
@@ -101,8 +101,8 @@ func (l *Line) ReleaseAt(t time.Duration) time.Duration {
 }
 
 func (l *Line) notifyChange() {
-	close(l.change)
-	l.change = make(chan struct{})
+	close(l.changed)
+	l.changed = make(chan struct{})
 }
 
 // Wait blocks until the clock time that due returns, and then returns true. It returns false if ctx ends first. It
@@ -110,7 +110,7 @@ func (l *Line) notifyChange() {
 func (l *Line) Wait(ctx context.Context, due func() time.Duration) bool {
 	for {
 		l.mu.Lock()
-		change := l.change
+		change := l.changed
 		l.mu.Unlock()
 		d := due() - l.clock.Now()
 		if d <= 0 {

@@ -10,7 +10,7 @@ import (
 
 // Pausing the timeline at the end of a phase must postpone that end and everything after it, and leave earlier times
 // unchanged.
-func TestHoldPostponesOnlyLaterPlanTimes(t *testing.T) {
+func TestPausingTimelinePostponesOnlyLaterPlanTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s = time.Second
 		l := NewLine(At(Raw()))
@@ -59,7 +59,7 @@ func TestHoldPostponesOnlyLaterPlanTimes(t *testing.T) {
 		check("a second delay", l.Release(), 2*s)
 		check("what is due after both", l.At(9*s), 13*s)
 		for clock, plan := range map[time.Duration]time.Duration{2 * s: 2 * s, 4 * s: 3 * s, 6 * s: 4 * s, 11 * s: 8 * s, 13 * s: 9 * s} {
-			moved := &Line{clock: l.clock, delays: l.delays, heldFrom: Never}
+			moved := &Line{clock: l.clock, delays: l.delays, pausedFrom: Never}
 			moved.clock.offset -= l.clock.Now() - clock
 			check("the plan's time at "+clock.String(), moved.nowLocked(), plan)
 		}
