@@ -43,9 +43,9 @@ func splitName(word string) []string {
 	return strings.FieldsFunc(word, func(r rune) bool { return strings.ContainsRune(".-_", r) })
 }
 
-// synonymMatches returns the candidates that equal word or one of its synonyms, either completely or in the part after
+// findSynonymMatches returns the candidates that equal word or one of its synonyms, either completely or in the part after
 // the dot. For example, "kill" matches "process.kill".
-func synonymMatches(word string, candidates []string) (out []string) {
+func findSynonymMatches(word string, candidates []string) (out []string) {
 	names := []string{word, synonyms[word]}
 	if p := splitName(word); len(p) == 2 {
 		for _, effect := range append([]string{p[1], synonyms[p[1]]}, effectSynonyms[p[1]]...) {
@@ -64,7 +64,7 @@ func synonymMatches(word string, candidates []string) (out []string) {
 // areBothHalvesClose reports whether each half of a dotted word is spelled similarly to the same half of the candidate.
 // Without this check, a long common half would make cpu.delay a misspelling of net.delay. It returns true if either
 // name has no dot.
-func bothHalvesClose(word, candidate string) bool {
+func areBothHalvesClose(word, candidate string) bool {
 	family, name, dotted := strings.Cut(word, ".")
 	theirFamily, theirName, both := strings.Cut(candidate, ".")
 	near := func(a, b string) bool { return strings.HasPrefix(a, b) || editDistance(a, b) <= max(1, len(b)/3) }
@@ -74,7 +74,7 @@ func bothHalvesClose(word, candidate string) bool {
 // Words returns all candidates that match word or its synonyms. If there are none, it returns the result of [Word], if
 // any.
 func Words(word string, candidates []string) []string {
-	if all := slices.Compact(synonymMatches(word, candidates)); all != nil {
+	if all := slices.Compact(findSynonymMatches(word, candidates)); all != nil {
 		return all
 	}
 	if w := Word(word, candidates); w != "" {
@@ -107,7 +107,7 @@ func Names(name string, candidates []string) (out []string) {
 // of them, are inserted, dropped, replaced or swapped with a neighbour (restricted Damerau-Levenshtein distance,
 // Damerau 1964).
 func Word(word string, candidates []string) string {
-	if all := synonymMatches(word, candidates); all != nil {
+	if all := findSynonymMatches(word, candidates); all != nil {
 		return all[0]
 	}
 	best := ""
@@ -117,7 +117,7 @@ func Word(word string, candidates []string) string {
 			continue
 		}
 		d := editDistance(word, c)
-		if d < minDistance && d <= max(1, min(len(word), len(c))/3+len(c)/8) && bothHalvesClose(word, c) {
+		if d < minDistance && d <= max(1, min(len(word), len(c))/3+len(c)/8) && areBothHalvesClose(word, c) {
 			best = c
 			minDistance = d
 		}

@@ -2,7 +2,7 @@ package nearest
 
 import "testing"
 
-func TestWordCorrectsMisspellings(t *testing.T) {
+func TestSuggestsClosestCandidateForMisspelledWord(t *testing.T) {
 	fields := []string{"recovery", "baseline", "warmup", "faults", "rate", "add", "on", "net.delay", "disk.delay", "during"}
 	for _, tt := range []struct{ in, want string }{
 		{"recovry", "recovery"},
@@ -24,7 +24,7 @@ func TestWordCorrectsMisspellings(t *testing.T) {
 	}
 }
 
-func TestWordSuggestsOnlyFaultsWithTheSameMeaning(t *testing.T) {
+func TestSuggestsOnlyFaultNamesWithTheSameMeaning(t *testing.T) {
 	faults := []string{"net.delay", "disk.delay", "cpu.steal", "cpu.contend", "process.kill", "process.pause"}
 	for word, want := range map[string]string{
 		"io.delay": "disk.delay", "cpu.stress": "cpu.contend", "process.stop": "process.pause",
@@ -36,7 +36,7 @@ func TestWordSuggestsOnlyFaultsWithTheSameMeaning(t *testing.T) {
 	}
 }
 
-func TestEditDistance(t *testing.T) {
+func TestEditDistanceIsSymmetricAndCountsSwapAsOneEdit(t *testing.T) {
 	for _, tt := range []struct {
 		a, b string
 		want int
