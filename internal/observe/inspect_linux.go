@@ -40,33 +40,33 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 		return nil, err
 	}
 	threads, openErr := tracepoint.OpenThreads(len(processes))
-	if !in.noteMissing(openErr,
+	if !in.recordMissing(openErr,
 		"Disk and memory time are estimated from sampled thread states; fsync latency, lock waits and "+
 			"the tasks that took the CPU are unknown") {
 		defer func() { err = errors.Join(err, threads.Close()) }()
 	}
 	tcp, openErr := tracepoint.OpenTCP()
-	if !in.noteMissing(openErr, "Network delay is found only if it began before the connections were opened") {
+	if !in.recordMissing(openErr, "Network delay is found only if it began before the connections were opened") {
 		defer func() { err = errors.Join(err, tcp.Close()) }()
 	}
 	in.tracer, openErr = requests.Open()
-	in.noteMissing(openErr, "Requests are not followed, so waits for peers, timers and most locks are unknown")
+	in.recordMissing(openErr, "Requests are not followed, so waits for peers, timers and most locks are unknown")
 	defer func() { err = errors.Join(err, in.tracer.Close()) }()
 	paths := newPathMeter(processes, tcp)
 	defer func() { err = errors.Join(err, paths.close()) }()
 
-	pace := newPacer(threads, tcp, len(processes))
-	in.resolveCgroups(pace)
+	throttle := newTracingThrottle(threads, tcp, len(processes))
+	in.resolveCgroups(throttle)
 	began := time.Now()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		return sample(ctx, telemetry.Sampler{Clock: in.clock}, in.subjects, threads, host, func(s run.Sample) error {
+		return sampleWithThreads(ctx, telemetry.Sampler{Clock: in.clock}, in.subjects, threads, host, func(s run.Sample) error {
 			if s.Source == run.CgroupSource {
 				delete(s.Values, run.CgroupCPU) // the cgroup may hold other processes too
 			}
-			pace.load.add(s)
+			throttle.load.add(s)
 			in.Samples = append(in.Samples, s)
 			return nil
 		})
@@ -80,30 +80,30 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 		})
 	}
 	stacks := in.sampleStacks(ctx)
-	for err == nil && ctx.Err() == nil && in.anyRunning() {
+	for err == nil && ctx.Err() == nil && in.updateExitTimes() {
 		paths.poll()
-		err = pace.wait(ctx, paths.segments())
+		err = throttle.wait(ctx, paths.totalSegments())
 	}
 	stop()
 	if err := errors.Join(err, g.Wait()); err != nil {
 		return nil, err
 	}
-	in.Missing = append(in.Missing, pace.missing()...)
+	in.Missing = append(in.Missing, throttle.describeCoverageGap()...)
 	age := time.Second
 	if in.tracer != nil { // the tracer already covers requests that began during the inspection
 		age = max(age, time.Since(began))
 	}
-	unanswered := paths.unanswered(age)
+	unanswered := paths.findUnansweredRequests(age)
 	in.Stacks, err = stacks()
-	in.noteMissing(err, "The time in Go's garbage collector is unknown")
+	in.recordMissing(err, "The time in Go's garbage collector is unknown")
 	for i, p := range processes {
 		in.Processes[i].Paths = paths.pathsOf(p)
 		in.Processes[i].Unanswered = unanswered[p]
 		if threads != nil {
 			in.Processes[i].Neighbours = threads.Neighbours(i)
 		}
-		if err := paths.unreadable[p]; err != nil {
-			in.noteMissing(fmt.Errorf("sockets of %s: %w (run as root)", p.Name, err), "Its network is not diagnosed")
+		if err := paths.socketErrors[p]; err != nil {
+			in.recordMissing(fmt.Errorf("sockets of %s: %w (run as root)", p.Name, err), "Its network is not diagnosed")
 		}
 	}
 	return &in.Inspection, nil
@@ -132,24 +132,24 @@ func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSampl
 }
 
 // resolveCgroups finds the cgroups and limits of the processes.
-func (in *inspection) resolveCgroups(pace *pacer) {
+func (in *inspection) resolveCgroups(throttle *tracingThrottle) {
 	cgroups, noCgroups := cgroup.Discover()
 	for _, p := range in.processes {
-		s := Subject{Name: p.Name, Pids: pace.pids(p)}
+		s := Subject{Name: p.Name, Pids: throttle.pidLister(p)}
 		facts := diagnose.Process{Name: p.Name}
-		if pids, _ := p.pids(); len(pids) > 0 {
+		if pids, _ := p.listPids(); len(pids) > 0 {
 			var limits cgroup.Limits
 			err := noCgroups
 			if err == nil {
 				s.Cgroup, limits, err = cgroups.Of(pids[0])
 			}
 			if err != nil {
-				in.noteMissing(fmt.Errorf("cgroup of %s: %w", p.Name, err), "Its limits are unknown")
+				in.recordMissing(fmt.Errorf("cgroup of %s: %w", p.Name, err), "Its limits are unknown")
 			}
 			facts.Quota = limits.CPU
 			facts.MemoryLimit = limits.Memory
 			if _, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", pids[0])); errors.Is(err, os.ErrPermission) {
-				in.noteMissing(fmt.Errorf("system calls of %s: %w (run as root)", p.Name, os.ErrPermission),
+				in.recordMissing(fmt.Errorf("system calls of %s: %w (run as root)", p.Name, os.ErrPermission),
 					"Without tracepoints, only uninterruptible sleep shows a slow disk")
 			}
 		}
@@ -159,9 +159,9 @@ func (in *inspection) resolveCgroups(pace *pacer) {
 }
 
 // updateExitTimes records which processes have exited, and reports whether any process is still running.
-func (in *inspection) anyRunning() (running bool) {
+func (in *inspection) updateExitTimes() (running bool) {
 	for i, p := range in.processes {
-		if pids, err := p.pids(); err != nil || len(pids) > 0 {
+		if pids, err := p.listPids(); err != nil || len(pids) > 0 {
 			// Clear the exit time, because an empty cgroup can get processes again.
 			running = true
 			in.Processes[i].Exited = 0
@@ -174,7 +174,7 @@ func (in *inspection) anyRunning() (running bool) {
 
 // recordMissing adds a non-nil error to the list of missing measurements, together with its consequence for the
 // diagnosis. It reports whether err is non-nil.
-func (in *inspection) noteMissing(err error, consequence string) bool {
+func (in *inspection) recordMissing(err error, consequence string) bool {
 	if err != nil {
 		in.Missing = append(in.Missing, strings.TrimSpace(err.Error())+". "+consequence)
 	}

@@ -34,7 +34,7 @@ func (c notifyingContext) Done() <-chan struct{} {
 
 // inspectAndDiagnose inspects processes for the given time and returns the diagnosis. It calls the halfway functions in
 // the middle of that time.
-func diagnoseFor(t *testing.T, length time.Duration, pids []int, cgroups []string, halfway ...func()) run.Diagnosis {
+func inspectAndDiagnose(t *testing.T, length time.Duration, pids []int, cgroups []string, halfway ...func()) run.Diagnosis {
 	t.Helper()
 	processes, err := FindProcesses(pids, cgroups)
 	if err != nil {
@@ -59,7 +59,7 @@ func diagnoseFor(t *testing.T, length time.Duration, pids []int, cgroups []strin
 	return d
 }
 
-func TestInspectFindsQuotaOfParentCgroup(t *testing.T) {
+func TestInspectAttributesThrottlingToCPUQuotaOfParentCgroup(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	host, err := cgroup.Discover()
@@ -80,7 +80,7 @@ func TestInspectFindsQuotaOfParentCgroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := append(container.Paths(), container.Name(), id[:len(id)-1])
-	d := diagnoseFor(t, 2*time.Second, nil, names)
+	d := inspectAndDiagnose(t, 2*time.Second, nil, names)
 	if b := d.Bottleneck; b.Culprit != run.CulpritThrottling || b.Node != "/"+container.Name() ||
 		!strings.Contains(strings.Join(b.Evidence, "\n"), "quota of 2 %") || len(d.Accounts[0].Nodes) != 1 {
 		t.Errorf("%v: %+v, %+v", names, b, d.Accounts)
@@ -90,7 +90,7 @@ func TestInspectFindsQuotaOfParentCgroup(t *testing.T) {
 	}
 }
 
-func TestInspectReportsExitButNotIdleProcess(t *testing.T) {
+func TestInspectReportsExitedProcessButNotIdleProcess(t *testing.T) {
 	t.Parallel()
 	var pids []int
 	for range 2 {
@@ -102,7 +102,7 @@ func TestInspectReportsExitButNotIdleProcess(t *testing.T) {
 		t.Cleanup(func() { _ = cmd.Wait() }) // a killed process stays a zombie until this Wait
 		pids = append(pids, cmd.Process.Pid)
 	}
-	d := diagnoseFor(t, 6*time.Second, pids, nil, func() { _ = syscall.Kill(pids[1], syscall.SIGKILL) })
+	d := inspectAndDiagnose(t, 6*time.Second, pids, nil, func() { _ = syscall.Kill(pids[1], syscall.SIGKILL) })
 	if want := fmt.Sprintf("sleep[%d]", pids[1]); len(d.Suspects) != 1 || d.Bottleneck.Culprit != run.CulpritDown ||
 		d.Bottleneck.Node != want {
 		t.Errorf("suspects %+v, want only the exit of %s", d.Suspects, want)
@@ -152,7 +152,7 @@ func TestSlowPeerIsNotMistakenForNetworkDelay(t *testing.T) {
 	var lowerBounds, upperBounds []float64
 	for range 7 {
 		exchange(6)
-		var b pathRound
+		var b pathReading
 		b.near, _ = ends.Take(f.local, f.remote)
 		b.far, _ = ends.Take(f.remote, f.local)
 		low, high := b.rttBounds()

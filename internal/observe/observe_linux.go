@@ -38,7 +38,7 @@ type Subject struct {
 
 // pidLister returns a function that lists the processes of s, or nil if s has no processes. Only the goroutine that
 // owns files may call the function.
-func (s Subject) pids(files *proc.Reader) func() ([]int, error) {
+func (s Subject) pidLister(files *proc.Reader) func() ([]int, error) {
 	if s.Pids != nil || s.Cgroup == nil {
 		return s.Pids
 	}
@@ -54,12 +54,12 @@ func Sample(
 	if noTracing == nil { // without tracepoints, the sampled thread states are still available
 		defer func() { err = errors.Join(err, threads.Close()) }()
 	}
-	return sample(ctx, sampler, subjects, threads, host, emit, extra...)
+	return sampleWithThreads(ctx, sampler, subjects, threads, host, emit, extra...)
 }
 
 // sampleWithThreads is like [Sample], but uses the given tracepoint counters, which have one group for each subject.
 // threads may be nil.
-func sample(
+func sampleWithThreads(
 	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, threads *tracepoint.Threads,
 	host *telemetry.Host, emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
@@ -80,7 +80,7 @@ func sample(
 		files := proc.NewReader()
 		defer files.Close()
 		n := telemetry.Node{
-			Name: s.Name, Pids: s.pids(files), NetNS: s.NetNS, Peers: peers,
+			Name: s.Name, Pids: s.pidLister(files), NetNS: s.NetNS, Peers: peers,
 			Admin: s.Metrics, Disk: s.Disk, Device: s.Device, Tick: sampler.Every,
 			Traced: telemetry.Traced{Threads: threads, Group: i},
 		}
@@ -109,7 +109,7 @@ func sample(
 }
 
 // Symbols loads the symbol tables of the subjects' programs. Loading is slow, so call Symbols before measuring.
-func Symbols(subjects []Subject) *symbols.Finder { return stacks.Symbols(stackNodes(subjects, nil)) }
+func Symbols(subjects []Subject) *symbols.Finder { return stacks.Symbols(toStackNodes(subjects, nil)) }
 
 // Stacks emits stack samples of the subjects until ctx ends, and returns the number of records that the kernel
 // dropped. The error matches [errors.ErrUnsupported] if the host does not allow stack sampling. tracer may be nil.
@@ -119,7 +119,7 @@ func Stacks(
 ) (lost uint64, err error) {
 	files := proc.NewReader()
 	defer files.Close()
-	sampler, err := stacks.Open(c, stackNodes(subjects, files), names)
+	sampler, err := stacks.Open(c, toStackNodes(subjects, files), names)
 	if err != nil {
 		return 0, err
 	}
@@ -128,9 +128,9 @@ func Stacks(
 	return sampler.Lost(), errors.Join(err, sampler.Close())
 }
 
-func stackNodes(subjects []Subject, files *proc.Reader) (nodes []stacks.Node) {
+func toStackNodes(subjects []Subject, files *proc.Reader) (nodes []stacks.Node) {
 	for _, s := range subjects {
-		if pids := s.pids(files); pids != nil {
+		if pids := s.pidLister(files); pids != nil {
 			nodes = append(nodes, stacks.Node{Name: s.Name, Pids: pids})
 		}
 	}

@@ -32,10 +32,12 @@ func startBusyProcess(t *testing.T) int {
 	return cmd.Process.Pid
 }
 
-func onlyPid(pid int) func() ([]int, error) { return func() ([]int, error) { return []int{pid}, nil } }
+func newSinglePidLister(pid int) func() ([]int, error) {
+	return func() ([]int, error) { return []int{pid}, nil }
+}
 
 // awaitCounterGrowth samples one subject until the named counter of a telemetry source has grown.
-func awaitGrowth(t *testing.T, s Subject, source, counter string) {
+func awaitCounterGrowth(t *testing.T, s Subject, source, counter string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -62,16 +64,16 @@ func awaitGrowth(t *testing.T, s Subject, source, counter string) {
 	}
 }
 
-func TestSampleWorksOnProcessWithoutCgroup(t *testing.T) {
-	awaitGrowth(t, Subject{Name: "busy", Group: "proxy", Pids: onlyPid(startBusyProcess(t))}, run.SchedSource,
+func TestTelemetryIsSampledForProcessWithoutCgroup(t *testing.T) {
+	awaitCounterGrowth(t, Subject{Name: "busy", Group: "proxy", Pids: newSinglePidLister(startBusyProcess(t))}, run.SchedSource,
 		run.SchedRun)
 }
 
-func TestStacksWorksOnProcessWithoutCgroup(t *testing.T) {
+func TestStacksAreSampledForProcessWithoutCgroup(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	subjects := []Subject{{Name: "busy", Pids: onlyPid(startBusyProcess(t))}}
+	subjects := []Subject{{Name: "busy", Pids: newSinglePidLister(startBusyProcess(t))}}
 	var got run.StackSample
 	_, err := Stacks(ctx, clock.At(clock.Raw()), subjects, Symbols(subjects), nil, func(s run.StackSample) error {
 		if len(s.On) > 0 {
@@ -87,7 +89,7 @@ func TestStacksWorksOnProcessWithoutCgroup(t *testing.T) {
 }
 
 // The cgroup simulates one that another program created: its name lacks brownout's prefix.
-func TestSampleWorksOnExternalCgroup(t *testing.T) {
+func TestTelemetryIsSampledForCgroupCreatedByAnotherProgram(t *testing.T) {
 	needs.Host(t, needs.Root)
 	host, err := cgroup.Discover()
 	if err != nil {
@@ -117,12 +119,12 @@ func TestSampleWorksOnExternalCgroup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.CgroupSource, run.CgroupCPU)
+	awaitCounterGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.CgroupSource, run.CgroupCPU)
 	// The cgroup's member processes must be sampled too.
-	awaitGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.SchedSource, run.SchedRun)
+	awaitCounterGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.SchedSource, run.SchedRun)
 }
 
-func TestWatcherDiagnoseReturnsErrorThatStoppedRun(t *testing.T) {
+func TestWatcherDiagnoseReturnsErrorThatStoppedObservation(t *testing.T) {
 	broken := errors.New("no connection")
 	w := &Watcher{
 		Clock: clock.At(clock.Raw()), OwnCPU: func() time.Duration { return 0 },

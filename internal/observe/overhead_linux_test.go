@@ -55,7 +55,7 @@ func BenchmarkTracing(b *testing.B) {
 
 // measureThroughput measures requests per second in a process's network namespace, counting two loopback packets as one
 // request.
-func throughput(pid int, length time.Duration) float64 {
+func measureThroughput(pid int, length time.Duration) float64 {
 	packets := func() (n float64) {
 		_, counters, _ := strings.Cut(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", pid)))), "lo:")
 		must(fmt.Sscan(counters, new(float64), &n))
@@ -68,9 +68,9 @@ func throughput(pid int, length time.Duration) float64 {
 }
 
 func measureOverhead(b *testing.B, command string, root int) {
-	const cycle = windowLength + maxRestSteps*restStep
+	const cycle = attachedDuration + maxDetachedSteps*detachedStep
 	// Wait for the load to start. If the script fails and exits, measureThroughput panics.
-	for throughput(root, cycle/2) < 3000 {
+	for measureThroughput(root, cycle/2) < 3000 {
 	}
 	pids := slices.DeleteFunc(must(proc.Children(root)), func(pid int) bool {
 		return must(proc.ReadStat(pid)).Comm != command
@@ -78,14 +78,14 @@ func measureOverhead(b *testing.B, command string, root int) {
 	processes := must(FindProcesses(pids[:1], nil))
 	var losses []float64
 	var reader time.Duration
-	before := throughput(root, cycle/2)
+	before := measureThroughput(root, cycle/2)
 	for b.Loop() {
 		ctx, stop := context.WithCancel(b.Context())
 		measured := make(chan float64, 1)
 		measure := func() {
 			defer stop()
 			reader -= cputime.Process()
-			with := throughput(root, cycle)
+			with := measureThroughput(root, cycle)
 			reader += cputime.Process()
 			measured <- with
 		}
@@ -94,7 +94,7 @@ func measureOverhead(b *testing.B, command string, root int) {
 			b.Fatalf("no requests were traced: %q", in.Missing)
 		}
 		with := <-measured
-		after := throughput(root, cycle/2)
+		after := measureThroughput(root, cycle/2)
 		losses = append(losses, 100-200*with/(before+after))
 		before = after
 	}

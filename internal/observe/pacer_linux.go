@@ -15,37 +15,37 @@ import (
 const (
 	// attachedDuration is how long the BPF programs stay attached between two periods in which they are detached. An
 	// attached period plus a detached period is not a round duration, to avoid aliasing with the server's timers.
-	windowLength = 60 * time.Millisecond
+	attachedDuration = 60 * time.Millisecond
 	// detachedStep is the length of one step of a detached period. The period ends early, after any step, if the
 	// server's load has dropped.
-	restStep      = 220 * time.Millisecond
-	maxRestSteps  = 5
-	stallHoldTime = 3 * time.Second // how long the programs stay attached after a stall
+	detachedStep           = 220 * time.Millisecond
+	maxDetachedSteps       = 5
+	stayAttachedAfterStall = 3 * time.Second // how long the programs stay attached after a stall
 
-	busyEventRate = 10_000 // events per second: time slices, reads, writes and TCP segments
+	busyEventsPerSec = 10_000 // events per second: time slices, reads, writes and TCP segments
 )
 
 // A tracingThrottle detaches the BPF programs that measure threads and TCP for most of the time, if they would reduce a
 // server's throughput. That happens when the server is short of CPU time and causes many events. The programs stay
 // attached during stalls, so that stalls are measured and not extrapolated from a short period.
-type pacer struct {
-	threads *tracepoint.Threads // threads and tcp are nil if the host does not support them
-	tcp     *tracepoint.TCP
-	load    serverLoad
-	resting atomic.Bool
+type tracingThrottle struct {
+	threads  *tracepoint.Threads // threads and tcp are nil if the host does not support them
+	tcp      *tracepoint.TCP
+	load     serverLoad
+	detached atomic.Bool
 
 	// The thread counters as last read by updateTotals, and the time of that reading.
 	totals       []tracepoint.Totals // indexed by process group, one for each inspected process
 	totalsReadAt time.Time
 
-	segments  float64 // total TCP segments at the previous call of wait
-	lastWait  time.Time
-	lastStall time.Time
+	lastSegments float64 // total TCP segments at the previous call of wait
+	lastWait     time.Time
+	lastStall    time.Time
 }
 
-func newPacer(threads *tracepoint.Threads, tcp *tracepoint.TCP, groups int) *pacer {
+func newTracingThrottle(threads *tracepoint.Threads, tcp *tracepoint.TCP, groups int) *tracingThrottle {
 	now := time.Now()
-	return &pacer{
+	return &tracingThrottle{
 		threads: threads, tcp: tcp, totals: make([]tracepoint.Totals, groups), totalsReadAt: now,
 		lastWait: now,
 	}
@@ -53,54 +53,54 @@ func newPacer(threads *tracepoint.Threads, tcp *tracepoint.TCP, groups int) *pac
 
 // wait blocks until the sockets should be read again, and returns with the BPF programs attached. segments is the total
 // number of TCP segments so far.
-func (p *pacer) wait(ctx context.Context, segments float64) error {
+func (p *tracingThrottle) wait(ctx context.Context, segments float64) error {
 	if p.threads == nil || p.tcp == nil {
 		sleepCtx(ctx, socketPollInterval)
 		return nil
 	}
-	traffic := (segments - p.segments) / time.Since(p.lastWait).Seconds()
-	p.segments = segments
+	traffic := (segments - p.lastSegments) / time.Since(p.lastWait).Seconds()
+	p.lastSegments = segments
 	p.lastWait = time.Now()
-	if p.readTotals() {
+	if p.updateTotals() {
 		p.lastStall = time.Now()
 	}
-	if time.Since(p.lastStall) < stallHoldTime || !p.load.saturated(traffic) {
+	if time.Since(p.lastStall) < stayAttachedAfterStall || !p.load.isSaturated(traffic) {
 		sleepCtx(ctx, socketPollInterval)
 		return nil
 	}
 	if err := errors.Join(p.threads.Rest(), p.tcp.Rest()); err != nil {
 		return err
 	}
-	p.resting.Store(true)
+	p.detached.Store(true)
 	// Resume resets the data that the BPF programs write. The first step is therefore unconditional, which gives
 	// programs that are still running time to return.
-	sleepCtx(ctx, restStep)
-	for i := 1; i < maxRestSteps && p.load.saturated(traffic); i++ {
-		sleepCtx(ctx, restStep)
+	sleepCtx(ctx, detachedStep)
+	for i := 1; i < maxDetachedSteps && p.load.isSaturated(traffic); i++ {
+		sleepCtx(ctx, detachedStep)
 	}
-	p.resting.Store(false)
+	p.detached.Store(false)
 	if err := errors.Join(p.threads.Resume(), p.tcp.Resume()); err != nil {
 		return err
 	}
-	p.readTotals()
-	sleepCtx(ctx, windowLength)
+	p.updateTotals()
+	sleepCtx(ctx, attachedDuration)
 	return nil
 }
 
 // pidLister returns a function that lists the PIDs of a Process. The function does not walk /proc while the BPF
 // programs are detached. The BPF programs follow forks by themselves.
-func (p *pacer) pids(process *Process) func() ([]int, error) {
+func (p *tracingThrottle) pidLister(process *Process) func() ([]int, error) {
 	return func() ([]int, error) {
-		if p.resting.Load() {
+		if p.detached.Load() {
 			return process.cachedPids(), nil
 		}
-		return process.pids()
+		return process.listPids()
 	}
 }
 
 // updateTotals reads the thread counters, and reports whether any inspected process has stalled since the previous
 // reading.
-func (p *pacer) readTotals() (stalled bool) {
+func (p *tracingThrottle) updateTotals() (stalled bool) {
 	for i, was := range p.totals {
 		p.totals[i] = p.threads.Totals(i)
 		stalled = stalled || indicatesStall(was, p.totals[i], time.Since(p.totalsReadAt))
@@ -126,7 +126,7 @@ func indicatesStall(was, now tracepoint.Totals, length time.Duration) bool {
 
 // describeCoverageGap returns an entry for the diagnosis' list of missing measurements if the BPF programs were ever
 // detached.
-func (p *pacer) missing() []string {
+func (p *tracingThrottle) describeCoverageGap() []string {
 	if p.threads == nil || p.threads.Coverage() == 1 {
 		return nil
 	}
@@ -178,7 +178,7 @@ func (l *serverLoad) add(s run.Sample) {
 // isSaturated reports whether a node is short of CPU time and causes many events. traffic is in TCP segments per
 // second. The thresholds allow for a client on the same CPUs. They are halved once exceeded, so that the result does
 // not flap.
-func (l *serverLoad) saturated(traffic float64) bool {
+func (l *serverLoad) isSaturated(traffic float64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	bound := 1.0
@@ -191,7 +191,7 @@ func (l *serverLoad) saturated(traffic float64) bool {
 		events := traffic + sched.rate(run.SchedSlices) + io.rate(run.IOReadCalls) + io.rate(run.IOWriteCalls)
 		busiest := (sched.rate(run.SchedBusiestRun) + sched.rate(run.SchedBusiestWait)) / 1e9
 		used := sched.rate(run.SchedRun) / 1e9 / max(sched.latest.Values[run.SchedCPUs], 1)
-		if events >= bound*busyEventRate && (busiest >= bound*0.6 || used >= bound*0.5) {
+		if events >= bound*busyEventsPerSec && (busiest >= bound*0.6 || used >= bound*0.5) {
 			l.wasSaturated = true
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-func TestSaturatedRequiresCPUShortageAndManyEvents(t *testing.T) {
+func TestServerIsSaturatedOnlyWithCPUShortageAndHighEventRate(t *testing.T) {
 	for _, tt := range []struct {
 		name                           string
 		busiest, cpus, slices, traffic float64
@@ -21,7 +21,7 @@ func TestSaturatedRequiresCPUShortageAndManyEvents(t *testing.T) {
 	} {
 		var l serverLoad
 		for _, n := range []float64{1, 2} {
-			if l.saturated(tt.traffic) {
+			if l.isSaturated(tt.traffic) {
 				t.Errorf("%s: saturated without a rate", tt.name)
 			}
 			l.add(run.Sample{T: int64(n * 1e9), Source: run.SchedSource, Values: map[string]float64{
@@ -29,13 +29,13 @@ func TestSaturatedRequiresCPUShortageAndManyEvents(t *testing.T) {
 				run.SchedSlices: n * tt.slices, run.SchedCPUs: 4,
 			}})
 		}
-		if got := l.saturated(tt.traffic); got != tt.want {
+		if got := l.isSaturated(tt.traffic); got != tt.want {
 			t.Errorf("%s: saturated = %v", tt.name, got)
 		}
 	}
 }
 
-func TestIndicatesStall(t *testing.T) {
+func TestThrottlingAndSlowDiskCountAsStallButRunQueueWaitDoesNot(t *testing.T) {
 	for totals, want := range map[tracepoint.Totals]bool{
 		{tracepoint.Runnable: 5e9}: false,
 		{tracepoint.Disk: 5e8, tracepoint.Disks: 2000, tracepoint.Syncs: 1000}: false,

@@ -21,10 +21,10 @@ type pathMeter struct {
 	processes     []*Process
 	tcp           *tracepoint.TCP           // nil if BPF is not available
 	watches       map[string]*tcpdiag.Watch // socket monitors, by the name of the network namespace
-	unreadable    map[*Process]error        // for each process whose sockets could not be read, the error
-	last          map[flow]tracepoint.End   // each flow's totals at the previous poll; nil before the first poll
+	socketErrors  map[*Process]error        // for each process whose sockets could not be read, the error
+	lastTotals    map[flow]tracepoint.End   // each flow's totals at the previous poll; nil before the first poll
 	lastBytesSent map[flow]uint64           // bytes that each flow had sent by the previous poll
-	byKey         map[pathKey]*diagnose.Path
+	pathsByKey    map[pathKey]*diagnose.Path
 }
 
 // A flow identifies one end of a TCP connection by its local and remote addresses.
@@ -47,8 +47,8 @@ type socket struct {
 
 func newPathMeter(processes []*Process, tcp *tracepoint.TCP) *pathMeter {
 	return &pathMeter{
-		processes: processes, tcp: tcp, watches: map[string]*tcpdiag.Watch{}, unreadable: map[*Process]error{},
-		byKey: map[pathKey]*diagnose.Path{},
+		processes: processes, tcp: tcp, watches: map[string]*tcpdiag.Watch{}, socketErrors: map[*Process]error{},
+		pathsByKey: map[pathKey]*diagnose.Path{},
 	}
 }
 
@@ -61,7 +61,7 @@ func (p *pathMeter) close() (err error) {
 
 // pathsOf returns the paths of a process, the busiest first.
 func (p *pathMeter) pathsOf(process *Process) (all []diagnose.Path) {
-	for key, path := range p.byKey {
+	for key, path := range p.pathsByKey {
 		if key.from == process {
 			all = append(all, *path)
 		}
@@ -73,23 +73,23 @@ func (p *pathMeter) pathsOf(process *Process) (all []diagnose.Path) {
 }
 
 // totalSegments returns the number of TCP data segments on all paths so far.
-func (p *pathMeter) segments() (n float64) {
-	for _, path := range p.byKey {
+func (p *pathMeter) totalSegments() (n float64) {
+	for _, path := range p.pathsByKey {
 		n += path.Segments
 	}
 	return n
 }
 
 // A pathReading holds what one poll measured on a path, at the process's own end and at the far end.
-type pathRound struct {
-	near, far tracepoint.End
-	minRTT    time.Duration
-	unsent    float64
+type pathReading struct {
+	near, far   tracepoint.End
+	minRTT      time.Duration
+	unsentBytes float64
 }
 
 // poll reads all sockets once and updates the paths.
 func (p *pathMeter) poll() {
-	sockets := p.sockets()
+	sockets := p.listSockets()
 	ends := map[flow]tracepoint.End{}
 	for f, s := range sockets {
 		e := tracepoint.End{}
@@ -108,7 +108,7 @@ func (p *pathMeter) poll() {
 		e.Spurious = uint64(s.Spurious)
 		ends[f] = e
 	}
-	round := map[*diagnose.Path]*pathRound{}
+	round := map[*diagnose.Path]*pathReading{}
 	acked := map[flow]uint64{}
 	for f, s := range sockets {
 		acked[f] = s.BytesSent
@@ -116,44 +116,44 @@ func (p *pathMeter) poll() {
 		if other, observed := sockets[f.reverse()]; observed {
 			key.peer = other.owner.Name
 		}
-		if p.last == nil || key.peer == s.owner.Name {
+		if p.lastTotals == nil || key.peer == s.owner.Name {
 			continue
 		}
-		if p.byKey[key] == nil {
-			p.byKey[key] = &diagnose.Path{Peer: key.peer}
+		if p.pathsByKey[key] == nil {
+			p.pathsByKey[key] = &diagnose.Path{Peer: key.peer}
 		}
-		path := p.byKey[key]
+		path := p.pathsByKey[key]
 		if round[path] == nil {
-			round[path] = &pathRound{}
+			round[path] = &pathReading{}
 		}
 		b := round[path]
-		mergeEnd(&b.near, ends[f], p.last[f])
+		addEndDelta(&b.near, ends[f], p.lastTotals[f])
 		// Without an earlier reading, the far end's totals may include traffic from before the observation.
-		if was := p.last[f.reverse()]; was.Segments > 0 {
-			mergeEnd(&b.far, ends[f.reverse()], was)
+		if was := p.lastTotals[f.reverse()]; was.Segments > 0 {
+			addEndDelta(&b.far, ends[f.reverse()], was)
 		}
-		b.minRTT = minKnown(b.minRTT, s.MinRTT)
+		b.minRTT = minNonZero(b.minRTT, s.MinRTT)
 		path.Bytes += float64(s.BytesSent - min(p.lastBytesSent[f], s.BytesSent))
 		path.Conns++
 		if s.Timeouts > 1 {
 			path.Stuck++
 		}
 		if !s.WindowFull { // with a full window, the receiving program is slow, not the path
-			b.unsent += float64(s.NotSent)
+			b.unsentBytes += float64(s.NotSent)
 		}
 	}
 	for path, b := range round {
 		b.addTo(path)
 	}
-	p.last = ends
+	p.lastTotals = ends
 	p.lastBytesSent = acked
 }
 
 // addEndDelta adds to sum, the total for a path, what one end of a connection measured between the readings was and
 // now.
-func mergeEnd(sum *tracepoint.End, now, was tracepoint.End) {
-	sum.RTT = minKnown(sum.RTT, now.RTT)
-	sum.Hold = minKnown(sum.Hold, now.Hold)
+func addEndDelta(sum *tracepoint.End, now, was tracepoint.End) {
+	sum.RTT = minNonZero(sum.RTT, now.RTT)
+	sum.Hold = minNonZero(sum.Hold, now.Hold)
 	sum.Overlap = max(sum.Overlap, now.Overlap)
 	if now.Segments >= was.Segments { // a lower count means that a new connection reuses the ports
 		sum.Segments += now.Segments - was.Segments
@@ -162,11 +162,11 @@ func mergeEnd(sum *tracepoint.End, now, was tracepoint.End) {
 	}
 }
 
-func (b *pathRound) addTo(path *diagnose.Path) {
+func (b *pathReading) addTo(path *diagnose.Path) {
 	path.Segments += float64(b.near.Segments + b.far.Segments)
 	path.Lost += float64(b.near.Retrans+b.far.Retrans) - float64(b.near.Spurious+b.far.Spurious)
 	path.Local = path.Local || b.far.Hold > 0
-	path.Unsent = append(path.Unsent, b.unsent)
+	path.Unsent = append(path.Unsent, b.unsentBytes)
 	if lower, upper := b.rttBounds(); upper > 0 {
 		path.Least = append(path.Least, float64(lower))
 		path.Most = append(path.Most, float64(upper))
@@ -174,8 +174,8 @@ func (b *pathRound) addTo(path *diagnose.Path) {
 }
 
 // rttBounds returns a lower and an upper bound of the path's RTT. Both are 0 if no data was acknowledged.
-func (b *pathRound) rttBounds() (lower, upper time.Duration) {
-	upper = minKnown(b.near.RTT, b.far.RTT)
+func (b *pathReading) rttBounds() (lower, upper time.Duration) {
+	upper = minNonZero(b.near.RTT, b.far.RTT)
 	lower = max(b.minRTT, b.near.Overlap, b.far.Overlap)
 	if b.far.Hold > 0 {
 		lower = max(lower, b.near.RTT-b.far.Hold)
@@ -187,14 +187,14 @@ func (b *pathRound) rttBounds() (lower, upper time.Duration) {
 }
 
 // minNonZero returns the lower of two durations, ignoring a 0, which means unknown.
-func minKnown(a, b time.Duration) time.Duration { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+func minNonZero(a, b time.Duration) time.Duration { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // listSockets returns the established connections of all processes.
-func (p *pathMeter) sockets() map[flow]socket {
+func (p *pathMeter) listSockets() map[flow]socket {
 	owners := map[uint32]*Process{}
 	namespaces := map[string]bool{}
 	for _, process := range p.processes {
-		pids, err := process.pids()
+		pids, err := process.listPids()
 		var inodes map[uint32]bool
 		if err == nil {
 			inodes, err = proc.Sockets(pids)
@@ -208,7 +208,7 @@ func (p *pathMeter) sockets() map[flow]socket {
 			err = cmp.Or(err, nsErr)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			p.unreadable[process] = err
+			p.socketErrors[process] = err
 		}
 	}
 	sockets := map[flow]socket{}

@@ -18,11 +18,11 @@ import (
 type Process struct {
 	Name string // "etcd[1234]", or the path of the cgroup
 
-	cgroup   *cgroup.Found // nil unless the Process is a cgroup
-	excluded []int         // PIDs to exclude: the root PIDs of the other Processes, and brownout's own PID
+	cgroup       *cgroup.Found // nil unless the Process is a cgroup
+	excludedPids []int         // PIDs to exclude: the root PIDs of the other Processes, and brownout's own PID
 
-	mu      sync.Mutex
-	members []int // the PIDs that the last call of listPids found
+	mu         sync.Mutex
+	memberPids []int // the PIDs that the last call of listPids found
 }
 
 // FindProcesses returns a Process for each PID and each cgroup name. A thread ID selects the thread's process.
@@ -36,7 +36,7 @@ func FindProcesses(pids []int, cgroups []string) (all []*Process, err error) {
 	for _, pid := range pids {
 		st, err := proc.ReadStatus(pid)
 		switch {
-		case errors.Is(err, fs.ErrNotExist), err == nil && !alive(st.TGID):
+		case errors.Is(err, fs.ErrNotExist), err == nil && !isAlive(st.TGID):
 			return nil, fmt.Errorf("--pid %d: no such process is running: find it with pgrep -a NAME", pid)
 		case err != nil:
 			return nil, fmt.Errorf("--pid %d: %w", pid, err)
@@ -45,10 +45,10 @@ func FindProcesses(pids []int, cgroups []string) (all []*Process, err error) {
 		}
 		leader, _ := proc.ReadStat(st.TGID) // if the process has just exited, the inspection reports that
 		roots = append(roots, st.TGID)
-		add(&Process{Name: leader.Comm + "[" + strconv.Itoa(st.TGID) + "]", members: []int{st.TGID}})
+		add(&Process{Name: leader.Comm + "[" + strconv.Itoa(st.TGID) + "]", memberPids: []int{st.TGID}})
 	}
 	for i, p := range all {
-		all[i].excluded = slices.DeleteFunc(slices.Clone(roots), func(pid int) bool { return pid == p.members[0] })
+		all[i].excludedPids = slices.DeleteFunc(slices.Clone(roots), func(pid int) bool { return pid == p.memberPids[0] })
 	}
 	for _, name := range cgroups {
 		p, err := findCgroup(name, roots)
@@ -73,8 +73,8 @@ func findCgroup(name string, others []int) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Process{Name: found.Path, cgroup: found, excluded: others}
-	pids, err := p.pids()
+	p := &Process{Name: found.Path, cgroup: found, excludedPids: others}
+	pids, err := p.listPids()
 	if err == nil && len(pids) == 0 {
 		err = errors.New("the cgroup has no process, or only those of --pid: start the service first")
 	}
@@ -85,7 +85,7 @@ func findCgroup(name string, others []int) (*Process, error) {
 func checkDisjoint(all []*Process) error {
 	owners := map[int]*Process{}
 	for _, p := range all {
-		pids, err := p.pids()
+		pids, err := p.listPids()
 		if err != nil {
 			return err
 		}
@@ -100,10 +100,10 @@ func checkDisjoint(all []*Process) error {
 }
 
 // listPids returns the PIDs of the running member processes. A descendant stays a member when its parent exits.
-func (p *Process) pids() (pids []int, err error) {
+func (p *Process) listPids() (pids []int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	next := slices.Clone(p.members)
+	next := slices.Clone(p.memberPids)
 	if p.cgroup != nil {
 		if next, err = p.cgroup.Pids(); err != nil {
 			return nil, err
@@ -112,7 +112,7 @@ func (p *Process) pids() (pids []int, err error) {
 	seen := map[int]bool{}
 	for ; len(next) > 0; next = next[1:] {
 		pid := next[0]
-		if seen[pid] || slices.Contains(p.excluded, pid) || !alive(pid) {
+		if seen[pid] || slices.Contains(p.excludedPids, pid) || !isAlive(pid) {
 			continue
 		}
 		seen[pid] = true
@@ -122,7 +122,7 @@ func (p *Process) pids() (pids []int, err error) {
 			next = append(next, children...)
 		}
 	}
-	p.members = slices.Clone(pids)
+	p.memberPids = slices.Clone(pids)
 	return pids, nil
 }
 
@@ -130,11 +130,11 @@ func (p *Process) pids() (pids []int, err error) {
 func (p *Process) cachedPids() []int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.Clone(p.members)
+	return slices.Clone(p.memberPids)
 }
 
-// alive reports whether a process has a thread that has not exited.
-func alive(pid int) bool {
+// isAlive reports whether a process has a thread that has not exited.
+func isAlive(pid int) bool {
 	st, err := proc.ReadStat(pid)
 	return err == nil && ((st.State != 'Z' && st.State != 'X') || st.Threads > 1)
 }

@@ -23,7 +23,7 @@ func Requests(
 		for _, addr := range s.Peer {
 			names[addr] = s.Name
 		}
-		if pids := s.pids(files); pids != nil {
+		if pids := s.pidLister(files); pids != nil {
 			nodes = append(nodes, requests.Node{Name: s.Name, Pids: pids})
 		}
 	}

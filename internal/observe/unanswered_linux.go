@@ -19,8 +19,8 @@ const (
 
 // findUnansweredRequests returns each process's requests that have had no reply for at least age, judging from the
 // state of the process's sockets.
-func (p *pathMeter) unanswered(age time.Duration) map[*Process][]diagnose.Unanswered {
-	sockets := p.sockets()
+func (p *pathMeter) findUnansweredRequests(age time.Duration) map[*Process][]diagnose.Unanswered {
+	sockets := p.listSockets()
 	listening := map[string][]netip.AddrPort{}
 	for name, w := range p.watches {
 		listening[name], _ = w.Listening() // on error, no connection in the namespace counts as accepted

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-func TestOwesReply(t *testing.T) {
+func TestUnansweredRequestIsInferredFromTCPSegmentCountsAndTimes(t *testing.T) {
 	for _, tt := range []struct {
 		name                string
 		in, out             uint32
@@ -36,7 +36,7 @@ func TestOwesReply(t *testing.T) {
 	}
 }
 
-func TestRequestIsPairedOnlyWithCallOfSameAge(t *testing.T) {
+func TestUnansweredRequestIsPairedOnlyWithOutgoingCallOfSameAge(t *testing.T) {
 	peer := netip.MustParseAddrPort("10.0.0.2:80")
 	got := pairWithCalls([]tcpdiag.Conn{{LastReceived: 5e9}, {LastReceived: 9e9}},
 		[]tcpdiag.Conn{{LastSent: 1e9}, {LastSent: 8.99e9, Remote: peer}, {LastSent: 60e9}})
@@ -52,11 +52,11 @@ func TestRequestIsUnansweredUntilServerReplies(t *testing.T) {
 	defer client.Close()
 	server := must(l.Accept())
 	defer server.Close()
-	self := &Process{members: []int{os.Getpid()}}
+	self := &Process{memberPids: []int{os.Getpid()}}
 	p := newPathMeter([]*Process{self}, nil)
 	defer p.close()
 	found := func(age time.Duration) bool {
-		return slices.ContainsFunc(p.unanswered(age)[self], func(u diagnose.Unanswered) bool {
+		return slices.ContainsFunc(p.findUnansweredRequests(age)[self], func(u diagnose.Unanswered) bool {
 			return int(u.Port) == l.Addr().(*net.TCPAddr).Port
 		})
 	}

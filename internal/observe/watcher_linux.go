@@ -41,7 +41,7 @@ type Watcher struct {
 	ops      []history.Op
 	err      error // the error that stopped the observation
 
-	diagnosing sync.Mutex
+	diagnoseMu sync.Mutex
 	recent     *diagnose.Recent
 }
 
@@ -96,8 +96,8 @@ func appendTo[T any](w *Watcher, buffer *[]T) func(T) error {
 
 // Diagnose returns the current slowdowns. known is false until there is enough data for a baseline.
 func (w *Watcher) Diagnose(opt diagnose.Options) (d run.Diagnosis, known bool, err error) {
-	w.diagnosing.Lock()
-	defer w.diagnosing.Unlock()
+	w.diagnoseMu.Lock()
+	defer w.diagnoseMu.Unlock()
 	w.mu.Lock()
 	samples := w.samples
 	stacks := w.stacks
