@@ -14,10 +14,10 @@ func TestServerIsSaturatedOnlyWithCPUShortageAndHighEventRate(t *testing.T) {
 		busiest, cpus, slices, traffic float64
 		want                           bool
 	}{
-		{"an event loop", 0.95, 0.95, 100, 80_000, true},
-		{"a process for each client", 0.2, 3.5, 30_000, 0, true},
-		{"CPU time to spare", 0.3, 1, 30_000, 30_000, false},
-		{"expensive requests", 1, 4, 500, 200, false},
+		{"one busy thread with heavy traffic", 0.95, 0.95, 100, 80_000, true},
+		{"many processes that use most CPUs", 0.2, 3.5, 30_000, 0, true},
+		{"many events but idle CPUs", 0.3, 1, 30_000, 30_000, false},
+		{"busy CPUs but few events", 1, 4, 500, 200, false},
 	} {
 		var l serverLoad
 		for _, n := range []float64{1, 2} {

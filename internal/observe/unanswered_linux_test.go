@@ -19,11 +19,11 @@ func TestUnansweredRequestIsInferredFromTCPSegmentCountsAndTimes(t *testing.T) {
 		received, sent, ack time.Duration
 		want                bool
 	}{
-		{"never used", 0, 0, 90, 90, 90, false},
-		{"the first request", 2, 0, 90, 90, 10, true},
-		{"a later request", 5, 9, 80, 90, 80, true},
-		{"answered", 9, 5, 90, 80, 80, false},
-		{"answered within a tick", 5, 5, 90, 90, 90, false},
+		{"connection without any data", 0, 0, 90, 90, 90, false},
+		{"first request is unanswered", 2, 0, 90, 90, 10, true},
+		{"later request is unanswered", 5, 9, 80, 90, 80, true},
+		{"request was answered", 9, 5, 90, 80, 80, false},
+		{"request answered within one kernel tick", 5, 5, 90, 90, 90, false},
 		{"two segments answered within a tick", 6, 5, 90, 90, 50, false},
 		{"sent within a tick of the previous reply", 6, 5, 90, 90, 90, true},
 	} {
