@@ -32,7 +32,7 @@ func Visible(s string) string {
 			b = fmt.Appendf(append(b, s[done:i]...), `\x%02x`, s[i])
 			done = i + size
 		case r != '\n' && r != '\t' && !unicode.IsGraphic(r):
-			b = appendRune(append(b, s[done:i]...), r)
+			b = appendEscapedRune(append(b, s[done:i]...), r)
 			done = i + size
 		}
 		i += size
@@ -43,8 +43,8 @@ func Visible(s string) string {
 	return string(append(b, s[done:]...))
 }
 
-// appendRune appends the JSON escape of r.
-func appendRune(b []byte, r rune) []byte {
+// appendEscapedRune appends the JSON escape of r.
+func appendEscapedRune(b []byte, r rune) []byte {
 	switch r {
 	case '\n':
 		return append(b, `\n`...)
@@ -86,14 +86,14 @@ var (
 	escapedUnderscoreInWord = regexp.MustCompile(`([\pL\pN])\\_([\pL\pN])`)
 	// blockStartPattern matches the start of a Markdown quote, list or horizontal rule, or of a GitHub workflow
 	// command.
-	blockStart = regexp.MustCompile(`^(?:[>:]|[-+=]+(?: |$)|\d+[.)](?: |$))`)
+	blockStartPattern = regexp.MustCompile(`^(?:[>:]|[-+=]+(?: |$)|\d+[.)](?: |$))`)
 )
 
 // Markdown escapes text for a paragraph, a heading, a list item or a table cell. The result is one line.
 func Markdown(s string) string {
 	s = markdownInlineEscaper.Replace(Visible(strings.Join(strings.Fields(s), " ")))
 	s = escapedUnderscoreInWord.ReplaceAllString(s, "${1}_${2}")
-	if !blockStart.MatchString(s) {
+	if !blockStartPattern.MatchString(s) {
 		return s
 	}
 	rest := strings.TrimLeft(s, "0123456789")
@@ -120,8 +120,8 @@ func MarkdownBlock(s string) string {
 func HTML(s string) string { return html.EscapeString(Visible(s)) }
 
 var (
-	csvCellEscaper = strings.NewReplacer("\n", `\n`, "\t", `\t`)
-	decimalNumber  = regexp.MustCompile(`^[-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?$`)
+	csvCellEscaper       = strings.NewReplacer("\n", `\n`, "\t", `\t`)
+	decimalNumberPattern = regexp.MustCompile(`^[-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?$`)
 )
 
 // CSV escapes a text cell before encoding/csv quotes it. A cell that a spreadsheet would evaluate
@@ -129,7 +129,7 @@ var (
 func CSV(s string) string {
 	s = csvCellEscaper.Replace(Visible(s))
 	first, _ := utf8.DecodeRuneInString(strings.TrimSpace(s))
-	if strings.ContainsRune("=+-@＝＋－＠", first) && !decimalNumber.MatchString(s) {
+	if strings.ContainsRune("=+-@＝＋－＠", first) && !decimalNumberPattern.MatchString(s) {
 		return "'" + s
 	}
 	return s
@@ -160,7 +160,7 @@ func EDN(s string) string {
 		case r == '"' || r == '\\':
 			b = append(b, '\\', s[i])
 		case unicode.IsControl(r):
-			b = appendRune(b, r)
+			b = appendEscapedRune(b, r)
 		default:
 			b = append(b, s[i:i+size]...)
 		}

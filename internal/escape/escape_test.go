@@ -61,7 +61,7 @@ func TestRawWriterBypassesEscaping(t *testing.T) {
 	}
 }
 
-var runnerCommand = regexp.MustCompile(`(?m)^[\s\pZ]*::|##\[`)
+var ciCommandPattern = regexp.MustCompile(`(?m)^[\s\pZ]*::|##\[`)
 
 func FuzzEscape(f *testing.F) {
 	seeds := []string{"::error::a", "é\n  ::a\r::b", "##[a]\x1b[0m", "\xe2\x82", "\U000e0001\u2028<&\x7f", ":::"}
@@ -71,7 +71,7 @@ func FuzzEscape(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string, split uint8) {
 		got := Terminal(s)
 		control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
-		if runnerCommand.MatchString(got) || strings.ContainsFunc(got, control) || !utf8.ValidString(got) {
+		if ciCommandPattern.MatchString(got) || strings.ContainsFunc(got, control) || !utf8.ValidString(got) {
 			t.Errorf("Terminal(%q) = %q, which has a command or a control character", s, got)
 		}
 		if again := Terminal(got); again != got {

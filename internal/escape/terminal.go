@@ -10,37 +10,37 @@ import (
 // Terminal escapes lines for a terminal or a CI log. The result has no control characters except
 // line feeds and tabs, and no command of a CI runner. Valid JSON stays valid and keeps its value.
 func Terminal(s string) string {
-	var g commandEscaper
+	var g ciCommandEscaper
 	return string(g.append(nil, Visible(s)))
 }
 
-// A commandEscaper disables the commands of CI runners in a stream of text. GitHub recognizes "::" at the start of a
+// A ciCommandEscaper disables the commands of CI runners in a stream of text. GitHub recognizes "::" at the start of a
 // line, even after blanks, and "##[" anywhere in a line. Azure Pipelines recognizes "##vso[".
-type commandEscaper struct {
+type ciCommandEscaper struct {
 	pastLineStart     bool // the line has a non-blank character, so a later "::" is not a command
 	afterLeadingColon bool // the line so far consists of blanks and one colon
-	hashes            int  // the number of consecutive '#', at most 2; letters after "##" do not reset it
+	hashCount         int  // the number of consecutive '#', at most 2; letters after "##" do not reset it
 }
 
 // append appends s to b. It escapes the character that would complete a command's prefix, so it never has to buffer
 // text.
-func (g *commandEscaper) append(b []byte, s string) []byte {
+func (g *ciCommandEscaper) append(b []byte, s string) []byte {
 	for _, r := range s {
-		if (r == ':' && g.afterLeadingColon) || (r == '[' && g.hashes == 2) {
-			b = appendRune(b, r)
+		if (r == ':' && g.afterLeadingColon) || (r == '[' && g.hashCount == 2) {
+			b = appendEscapedRune(b, r)
 		} else {
 			b = utf8.AppendRune(b, r)
 		}
 		switch {
 		case r == '\n':
-			*g = commandEscaper{}
+			*g = ciCommandEscaper{}
 			continue
 		case unicode.IsMark(r): // the CI runner's string comparison may ignore combining marks
 			continue
 		case r == '#':
-			g.hashes = min(g.hashes+1, 2)
-		case g.hashes < 2 || !unicode.IsLetter(r):
-			g.hashes = 0
+			g.hashCount = min(g.hashCount+1, 2)
+		case g.hashCount < 2 || !unicode.IsLetter(r):
+			g.hashCount = 0
 		}
 		g.afterLeadingColon = r == ':' && !g.pastLineStart
 		g.pastLineStart = g.pastLineStart || !unicode.IsSpace(r)
@@ -51,10 +51,10 @@ func (g *commandEscaper) append(b []byte, s string) []byte {
 // A Writer applies [Terminal] to a stream, however the stream is split into writes. It is safe for
 // concurrent use.
 type Writer struct {
-	mu      sync.Mutex
-	out     io.Writer
-	escaper commandEscaper
-	partial []byte // the first bytes of a character that the next write completes
+	mu          sync.Mutex
+	out         io.Writer
+	escaper     ciCommandEscaper
+	partialRune []byte // the first bytes of a character that the next write completes
 }
 
 // NewWriter returns a Writer that writes to w.
@@ -63,7 +63,7 @@ func NewWriter(w io.Writer) *Writer { return &Writer{out: w} }
 func (w *Writer) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := string(w.partial) + string(p)
+	s := string(w.partialRune) + string(p)
 	end := len(s)
 	for i := max(len(s)-utf8.UTFMax+1, 0); i < len(s); i++ {
 		if !utf8.FullRuneInString(s[i:]) {
@@ -71,7 +71,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 			break
 		}
 	}
-	w.partial = append(w.partial[:0], s[end:]...)
+	w.partialRune = append(w.partialRune[:0], s[end:]...)
 	if _, err := w.out.Write(w.escaper.append(nil, Visible(s[:end]))); err != nil {
 		return 0, err
 	}
@@ -92,6 +92,6 @@ type rawWriter struct{ w *Writer }
 func (r rawWriter) Write(p []byte) (int, error) {
 	r.w.mu.Lock()
 	defer r.w.mu.Unlock()
-	r.w.escaper = commandEscaper{} // raw text may have ended the line
+	r.w.escaper = ciCommandEscaper{} // raw text may have ended the line
 	return r.w.out.Write(p)
 }
