@@ -15,7 +15,7 @@ func lazyRegexp(expr string) func() *regexp.Regexp {
 var (
 	// secretNameHints are substrings, at least one of which occurs in every name that indicates a secret. Checking for
 	// them first avoids running the regular expressions on most text.
-	nameHints = strings.Fields("pass pwd secret token key auth credential bearer cookie")
+	secretNameHints = strings.Fields("pass pwd secret token key auth credential bearer cookie")
 	// attributeSuffixes are the last words of names that describe a secret but do not hold it, such as FILE in
 	// PASSWORD_FILE.
 	attributeSuffixes = strings.Fields(`algorithm bits buffer bytes cfg conf config count dir disabled dist distribution enable
@@ -25,14 +25,14 @@ var (
 	// switchValues are values of on/off and mode settings. They are never secret, whatever the setting's name.
 	switchValues = strings.Fields("0 1 true false yes no on off none null nil enabled disabled trust md5 scram-sha-256")
 
-	camelCase    = lazyRegexp(`([a-z])([A-Z])`)
-	passwordWord = lazyRegexp(`^(.*(password|passwd|passphrase|secret)s?|(require|db|pg|ssh|store|key|root|admin)?pass|pwd)$`)
-	keyWord      = lazyRegexp(`^(.*token|(api|access|secret|private|auth|master|license)?key|(master|basic|o)?auth|` +
+	camelCasePattern    = lazyRegexp(`([a-z])([A-Z])`)
+	passwordWordPattern = lazyRegexp(`^(.*(password|passwd|passphrase|secret)s?|(require|db|pg|ssh|store|key|root|admin)?pass|pwd)$`)
+	keyWordPattern      = lazyRegexp(`^(.*token|(api|access|secret|private|auth|master|license)?key|(master|basic|o)?auth|` +
 		`authorization|credentials?|bearer)$`)
-	// indirectValue matches a value that does not hold the secret itself: a variable, a placeholder, a path, or a
+	// indirectValuePattern matches a value that does not hold the secret itself: a variable, a placeholder, a path, or a
 	// masked value.
-	indirectValue = lazyRegexp(`^(\$+([{(]|[A-Z_0-9]+$|[a-z_]+$)|\{[a-z0-9._-]+\}|\.{0,2}/[a-z0-9._/{}-]*$|\*+$|%[sv]$)|\$\{\w`)
-	quantityValue = lazyRegexp(`^[0-9.]{1,9}(%|x|/s|[mun]?s|[mh]|[kKMG]i?B?|B)?$`)
+	indirectValuePattern = lazyRegexp(`^(\$+([{(]|[A-Z_0-9]+$|[a-z_]+$)|\{[a-z0-9._-]+\}|\.{0,2}/[a-z0-9._/{}-]*$|\*+$|%[sv]$)|\$\{\w`)
+	quantityValuePattern = lazyRegexp(`^[0-9.]{1,9}(%|x|/s|[mun]?s|[mh]|[kKMG]i?B?|B)?$`)
 )
 
 // Named reports whether the name of a variable, flag or setting indicates that its value is secret.
@@ -48,32 +48,32 @@ func classifyName(name string) (named, password bool) {
 		return true, true
 	}
 	lower := strings.ToLower(name)
-	if !slices.ContainsFunc(nameHints, func(h string) bool { return strings.Contains(lower, h) }) || name == "PWD" {
+	if !slices.ContainsFunc(secretNameHints, func(h string) bool { return strings.Contains(lower, h) }) || name == "PWD" {
 		return false, false
 	}
-	lower = strings.ToLower(camelCase().ReplaceAllString(name, "$1 $2"))
+	lower = strings.ToLower(camelCasePattern().ReplaceAllString(name, "$1 $2"))
 	words := strings.FieldsFunc(lower, func(r rune) bool { return r < 'a' || r > 'z' })
 	if words[0] == "no" || slices.Contains(words, "idempotency") ||
 		slices.Contains(attributeSuffixes, words[len(words)-1]) ||
 		strings.HasSuffix(strings.Join(words, " "), "initial cluster token") { // this etcd token only names a cluster
 		return false, false
 	}
-	password = slices.ContainsFunc(words, passwordWord().MatchString)
-	return password || words[len(words)-1] == "cookie" || slices.ContainsFunc(words, keyWord().MatchString), password
+	password = slices.ContainsFunc(words, passwordWordPattern().MatchString)
+	return password || words[len(words)-1] == "cookie" || slices.ContainsFunc(words, keyWordPattern().MatchString), password
 }
 
 // Is reports whether value is a secret when it is assigned to name.
 func Is(name, value string) bool {
 	named, password := classifyName(name)
 	return named && strings.TrimSpace(value) != "" && !slices.Contains(switchValues, strings.ToLower(value)) &&
-		!indirectValue().MatchString(value) && (password || !quantityValue().MatchString(value))
+		!indirectValuePattern().MatchString(value) && (password || !quantityValuePattern().MatchString(value))
 }
 
 // argumentPattern matches a quoted or a bare value. Exactly one of its groups captures the value.
 const argumentPattern = `(?:\\"([^"\\\n]*)\\"|"((?:[^"\\\n]|\\.)*)"|'([^'\n]*)'|([^\s"']*[^\s"',;)}\]\\]))`
 
 var (
-	assignment = lazyRegexp(`^(\\?["']?[ \t]*(?::-|=>|[=:])[ \t]*|[ \t]+|>)(?:(?i:bearer|basic|token) )?` +
+	assignmentPattern = lazyRegexp(`^(\\?["']?[ \t]*(?::-|=>|[=:])[ \t]*|[ \t]+|>)(?:(?i:bearer|basic|token) )?` +
 		argumentPattern)
 	// passwordIdioms match passwords that appear without a name, such as in a URL or after a short flag. Each
 	// expression is tried only on text that contains the idiom's hint string.
@@ -93,7 +93,7 @@ var (
 
 // findDeclaredSecrets returns the places where text declares a secret, as in --password X, TOKEN=X and
 // redis://user:X@host.
-func detect(text string) (spans []Span) {
+func findDeclaredSecrets(text string) (spans []Span) {
 	add := func(s Span) {
 		if Is(s.Name, text[s.Start:s.End]) {
 			spans = append(spans, s)
@@ -102,7 +102,7 @@ func detect(text string) (spans []Span) {
 	for _, idiom := range passwordIdioms {
 		if strings.Contains(text, idiom.hint) {
 			for _, m := range idiom.expr().FindAllStringSubmatchIndex(text, -1) {
-				add(lastGroup("password", m, 0))
+				add(spanOfLastGroup("password", m, 0))
 			}
 		}
 	}
@@ -112,7 +112,7 @@ func detect(text string) (spans []Span) {
 			end++
 		}
 		if end > start && Named(text[start:end]) {
-			s := valueAfter(text, start, end)
+			s := findValueAfterName(text, start, end)
 			add(s)
 			end = max(end, s.End-1)
 		}
@@ -123,15 +123,15 @@ func detect(text string) (spans []Span) {
 
 // findValueAfterName returns the span of the value that follows the name text[start:end]. It returns an empty span if
 // the name is only a word in prose or in a script, and is not being assigned a value.
-func valueAfter(text string, start, end int) Span {
-	m := assignment().FindStringSubmatchIndex(text[end:])
+func findValueAfterName(text string, start, end int) Span {
+	m := assignmentPattern().FindStringSubmatchIndex(text[end:])
 	if m == nil {
 		return Span{}
 	}
 	before := text[:start]
 	name := text[start:end]
 	separator := text[end : end+m[3]]
-	s := lastGroup(name, m, end)
+	s := spanOfLastGroup(name, m, end)
 	value := text[s.Start:s.End]
 	quoted := m[len(m)-1] < 0
 	upTo := func(stop string) Span {
@@ -159,7 +159,7 @@ func valueAfter(text string, start, end int) Span {
 		declared = !strings.ContainsAny(value[:1], "-&|<>=") && (name[0] == '-' || wholeLine || directive)
 	default: // After ":" or "=>", the value is no secret if it is a JSON number, an expression, or the port of a host.
 		declared = !strings.Contains(separator, `"`) && !strings.ContainsAny(value, "([{|") && value != "=" &&
-			(separator != ":" || !quantityValue().MatchString(value))
+			(separator != ":" || !quantityValuePattern().MatchString(value))
 	}
 	if !declared {
 		return Span{}
@@ -167,8 +167,8 @@ func valueAfter(text string, start, end int) Span {
 	return s
 }
 
-// lastGroup returns the span of the last capture group that took part in a match, shifted by offset.
-func lastGroup(name string, match []int, offset int) Span {
+// spanOfLastGroup returns the span of the last capture group that took part in a match, shifted by offset.
+func spanOfLastGroup(name string, match []int, offset int) Span {
 	for match[len(match)-1] < 0 {
 		match = match[:len(match)-2]
 	}
@@ -201,7 +201,7 @@ func (f Field) declaredSecrets() []Span {
 	if (f.Secret && f.Text != "") || Is(name, f.Text) {
 		spans = append(spans, Span{name, 0, len(strings.TrimRight(f.Text, "\r\n"))})
 	}
-	for _, s := range detect(context + f.Text) {
+	for _, s := range findDeclaredSecrets(context + f.Text) {
 		if s.Start >= len(context) {
 			spans = append(spans, Span{s.Name, s.Start - len(context), s.End - len(context)})
 		}

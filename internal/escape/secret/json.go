@@ -20,7 +20,7 @@ var (
 
 // IsInput reports whether the field at a path in a scenario or plan is passed to a user's program, and so may declare
 // secrets.
-func IsInput(path []string) bool { return hasAny(path, inputFields) }
+func IsInput(path []string) bool { return containsAnyKey(path, inputFields) }
 
 // IsLogin reports whether path leads to the password or the token in target.auth.
 func IsLogin(path []string) bool {
@@ -29,9 +29,11 @@ func IsLogin(path []string) bool {
 }
 
 // IsFree reports whether the field at a path holds free text, such as a command or a message.
-func IsFree(path []string) bool { return hasAny(path, inputFields) || hasAny(path, freeTextFields) }
+func IsFree(path []string) bool {
+	return containsAnyKey(path, inputFields) || containsAnyKey(path, freeTextFields)
+}
 
-func hasAny(path, keys []string) bool {
+func containsAnyKey(path, keys []string) bool {
 	return slices.ContainsFunc(path, func(key string) bool { return slices.Contains(keys, key) })
 }
 
@@ -58,7 +60,7 @@ func MaskJSON(doc []byte) []byte {
 		case f.Name == "content" && s.Has(strings.TrimRight(f.Text, "\r\n")): // the content of a Compose secret file
 			return Masked
 		case IsFree(path):
-			return Replace(f.Text, s.findInText(f), maskSpan)
+			return Replace(f.Text, s.findInFreeText(f), maskSpan)
 		}
 		f.Name = "" // Here a field named "key" holds a key of the store under test, not a secret.
 		return Replace(f.Text, s.Find(f, false), maskSpan)

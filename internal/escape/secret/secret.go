@@ -78,7 +78,7 @@ func maskSpan(Span) string { return Masked }
 
 // Mask masks free text: a command, a program's output or an error message.
 func Mask(text string) string {
-	return Replace(text, registeredSet().findInText(Field{Text: text}), maskSpan)
+	return Replace(text, registeredSet().findInFreeText(Field{Text: text}), maskSpan)
 }
 
 // Cut masks free text and returns its first n characters. Masking must come first: truncated text may end in a part of
@@ -94,7 +94,7 @@ func MaskOutput(text string) string {
 // MaskSource masks a line of a scenario file. It works even if the file failed to load and so registered no secrets. It
 // preserves the line's column positions.
 func MaskSource(line string) string {
-	spans := append(detect(line), registeredSet().findInText(Field{Text: line})...)
+	spans := append(findDeclaredSecrets(line), registeredSet().findInFreeText(Field{Text: line})...)
 	return Replace(line, spans, func(s Span) string {
 		return strings.Repeat("*", utf8.RuneCountInString(line[s.Start:s.End]))
 	})
@@ -118,8 +118,8 @@ func Pattern(expr string) string {
 
 // Environment variables that pass secrets and marked names to a helper process.
 const (
-	valuePrefix      = "BROWNOUT_MASK_"
-	namePrefix       = "BROWNOUT_MARK_"
+	envValuePrefix   = "BROWNOUT_MASK_"
+	envNamePrefix    = "BROWNOUT_MARK_"
 	maxEnvValueBytes = 32 << 10 // maximum size of one value; the kernel limits the size of a variable
 )
 
@@ -127,12 +127,12 @@ const (
 func Environ() (env []string) {
 	for _, v := range registeredSet().values {
 		if text := v.forms[0]; !v.envOnly {
-			env = append(env, fmt.Sprintf("%s%d=%02x%x", valuePrefix, len(env), v.scope,
+			env = append(env, fmt.Sprintf("%s%d=%02x%x", envValuePrefix, len(env), v.scope,
 				text[:min(len(text), maxEnvValueBytes)]))
 		}
 	}
 	for name := range markedNames.Range {
-		env = append(env, fmt.Sprintf("%s%d=%x", namePrefix, len(env), name))
+		env = append(env, fmt.Sprintf("%s%d=%x", envNamePrefix, len(env), name))
 	}
 	return env
 }
@@ -145,9 +145,9 @@ func Inherit() {
 		name, encoded, _ := strings.Cut(variable, "=")
 		b, _ := hex.DecodeString(encoded) // ignore the error: only variables written by Environ are used
 		switch {
-		case strings.HasPrefix(name, valuePrefix) && len(b) > 1:
+		case strings.HasPrefix(name, envValuePrefix) && len(b) > 1:
 			s.values = append(s.values, secretValue{forms: encodedForms(string(b[1:])), scope: maskScope(b[0])})
-		case strings.HasPrefix(name, namePrefix):
+		case strings.HasPrefix(name, envNamePrefix):
 			Mark(string(b))
 		default:
 			continue

@@ -18,7 +18,7 @@ func setSecrets(t *testing.T, values ...string) {
 	t.Cleanup(func() { registry.Store(nil) })
 }
 
-func TestDetect(t *testing.T) {
+func TestSecretsAreFoundInFlagsVariablesURLsAndConfigText(t *testing.T) {
 	// The expected secrets are enclosed in « and ».
 	for _, want := range []string{
 		"redis-server --requirepass «pw» --masterauth «a,b»", "db --api-key=«abc» --port 1", "PGPASSWORD=«1234» psql",
@@ -33,14 +33,14 @@ func TestDetect(t *testing.T) {
 		"psql --password --host h", "http://auth:8080/", "key = k", "HOT_KEY=90%",
 	} {
 		text := strings.NewReplacer("«", "", "»", "").Replace(want)
-		got := Replace(text, detect(text), func(s Span) string { return "«" + text[s.Start:s.End] + "»" })
+		got := Replace(text, findDeclaredSecrets(text), func(s Span) string { return "«" + text[s.Start:s.End] + "»" })
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
 
-func TestMask(t *testing.T) {
+func TestMaskHidesPlainEncodedAndTruncatedSecrets(t *testing.T) {
 	setSecrets(t, `made"up <&/é`, "postgres", "swordfish", "made-up-long-token-1")
 	for text, want := range map[string]string{
 		`made"up <&/é made\"up \u003c\u0026/é made\"up <&/\u00e9`:      "*** *** ***",
@@ -57,7 +57,7 @@ func TestMask(t *testing.T) {
 	}
 }
 
-func TestMaskJSONKeepsTheStructure(t *testing.T) {
+func TestMaskJSONHidesSecretsButKeepsKeysAndIdentifiers(t *testing.T) {
 	setSecrets(t, "pass", "uniform", "100000", "k1")
 	const same = `{"verdict":"pass","dist":"uniform","uniform":100000,"key":"k1",`
 	got := MaskJSON([]byte(same + `"env":{"TOKEN":"k1","N":"k1"},"command":["redis-cli","-a","pass","uniform"]}`))
@@ -67,7 +67,7 @@ func TestMaskJSONKeepsTheStructure(t *testing.T) {
 	}
 }
 
-func TestWriterMasksAcrossWrites(t *testing.T) {
+func TestWriterMasksSecretSplitAcrossWrites(t *testing.T) {
 	setSecrets(t, "made-up-long-token-1")
 	const text = "a made-up-long-token-1 b made"
 	want := regexp.MustCompile(`^a m?a?d?\*\*\* b made$`)
@@ -82,7 +82,7 @@ func TestWriterMasksAcrossWrites(t *testing.T) {
 	}
 }
 
-func TestInheritRegistersSecretsFromEnviron(t *testing.T) {
+func TestSecretsAreInheritedThroughEnvironmentVariables(t *testing.T) {
 	setSecrets(t, "made-up-1")
 	name, encoded, _ := strings.Cut(Environ()[0], "=")
 	t.Setenv(name, encoded)

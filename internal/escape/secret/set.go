@@ -28,15 +28,15 @@ var (
 		default docker elastic example exited failed follower grafana killed kvserver leader localhost mariadb master
 		memory mongodb passwd password postgres postgresql primary rabbitmq recovery refused replica replication
 		replicator secret server signal standby system testing timeout unknown valkey zookeeper 127.0.0.1`)
-	wordOrNumber = lazyRegexp(`^([A-Za-z][a-z_.]{0,18}|[a-z]{1,8}-[a-z]{1,8}|[0-9.]{1,19})$`)
-	nonAlnum     = lazyRegexp(`[^A-Za-z0-9]+`)
+	wordOrNumberPattern = lazyRegexp(`^([A-Za-z][a-z_.]{0,18}|[a-z]{1,8}-[a-z]{1,8}|[0-9.]{1,19})$`)
+	nonAlnumPattern     = lazyRegexp(`[^A-Za-z0-9]+`)
 )
 
-func scopeOf(text string) maskScope {
+func chooseMaskScope(text string) maskScope {
 	switch {
 	case len(text) < 6 || slices.Contains(commonWords, strings.ToLower(text)):
 		return scopeDeclared
-	case wordOrNumber().MatchString(text):
+	case wordOrNumberPattern().MatchString(text):
 		return scopeFreeText
 	}
 	return scopeEverywhere
@@ -62,7 +62,7 @@ func encodedForms(text string) []string {
 	unquoted, _ := strconv.Unquote(`"` + text + `"`)
 	others := []string{
 		inner(string(encoded)), quoted, inner(strconv.Quote(quoted)), strings.ReplaceAll(quoted, "/", `\/`),
-		asciiJSON(quoted), query, percent, strings.ReplaceAll(percent, "%2F", "/"), url.PathEscape(text),
+		escapeNonASCII(quoted), query, percent, strings.ReplaceAll(percent, "%2F", "/"), url.PathEscape(text),
 		url.User(text).String(), decoded, unquoted, markup,
 		strings.NewReplacer("&#34;", "&quot;", "&#39;", "&#x27;").Replace(markup),
 		strings.ReplaceAll(markup, "&#34;", "&quot;"), strings.NewReplacer("&#34;", `"`, "&#39;", "'").Replace(markup),
@@ -75,13 +75,13 @@ func encodedForms(text string) []string {
 		}
 	}
 	others = slices.DeleteFunc(others,
-		func(f string) bool { return f == text || scopeOf(f) < scopeOf(text) || f == "" })
+		func(f string) bool { return f == text || chooseMaskScope(f) < chooseMaskScope(text) || f == "" })
 	slices.Sort(others)
 	return append([]string{text}, slices.Compact(others)...)
 }
 
 // escapeNonASCII replaces the non-ASCII characters of text with JSON's Unicode escapes.
-func asciiJSON(text string) string {
+func escapeNonASCII(text string) string {
 	var b strings.Builder
 	for _, unit := range utf16.Encode([]rune(text)) {
 		if unit < 0x80 {
@@ -115,14 +115,14 @@ func (s *Set) Add(name, text string) {
 	if text == "" || s.Has(text) {
 		return
 	}
-	name = strings.ToUpper(strings.Trim(nonAlnum().ReplaceAllString(name, "_"), "_"))
+	name = strings.ToUpper(strings.Trim(nonAlnumPattern().ReplaceAllString(name, "_"), "_"))
 	if name == "" || name[0] <= '9' {
 		name = "SECRET" + name
 	}
 	for slices.ContainsFunc(s.values, func(v secretValue) bool { return v.name == name }) {
 		name += "_" + strconv.Itoa(len(s.values)+1)
 	}
-	s.values = append(s.values, secretValue{name: name, forms: encodedForms(text), scope: scopeOf(text)})
+	s.values = append(s.values, secretValue{name: name, forms: encodedForms(text), scope: chooseMaskScope(text)})
 }
 
 // Learn adds the secrets that a field declares, and any secrets from brownout's environment that the field contains.
@@ -205,7 +205,7 @@ func isWholeWord(text string, s Span) bool {
 const minPrefixBytes = 12
 
 // findInFreeText is like [Set.Find] for free text, but also finds the beginning of a secret that has been truncated.
-func (s *Set) findInText(f Field) []Span {
+func (s *Set) findInFreeText(f Field) []Span {
 	spans := s.Find(f, true)
 	for _, v := range s.values {
 		whole := v.forms[0]

@@ -17,9 +17,9 @@ const (
 // A Writer applies [Mask] to a program's output. However the output is split into writes, fewer than minHoldBytes bytes
 // of a secret are written unmasked. A Writer is not safe for concurrent use.
 type Writer struct {
-	out     io.Writer
-	context string // the unmasked tail of the text already written
-	held    string // buffered text that follows writtenTail and may be the start of a secret
+	out         io.Writer
+	writtenTail string // the unmasked tail of the text already written
+	buffered    string // buffered text that follows writtenTail and may be the start of a secret
 }
 
 // NewWriter returns a Writer that writes to w. Call [Writer.Flush] when the program has exited.
@@ -30,27 +30,27 @@ func (w *Writer) Write(p []byte) (int, error) {
 	if s.Len() == 0 {
 		return w.out.Write(p)
 	}
-	text := w.context + w.held + string(p)
-	return len(p), w.emit(text, max(len(w.context), s.partialSecretStart(text)))
+	text := w.writtenTail + w.buffered + string(p)
+	return len(p), w.emit(text, max(len(w.writtenTail), s.partialSecretStart(text)))
 }
 
 // Flush writes any buffered text.
 func (w *Writer) Flush() error {
-	text := w.context + w.held
+	text := w.writtenTail + w.buffered
 	return w.emit(text, len(text))
 }
 
 // emit masks and writes text[len(w.writtenTail):end], and buffers the rest of text.
 func (w *Writer) emit(text string, end int) error {
-	from := len(w.context)
+	from := len(w.writtenTail)
 	var spans []Span
-	for _, s := range registeredSet().findInText(Field{Text: text}) {
+	for _, s := range registeredSet().findInFreeText(Field{Text: text}) {
 		if s.End > from && s.Start < end {
 			spans = append(spans, Span{s.Name, max(s.Start, from) - from, min(s.End, end) - from})
 		}
 	}
-	w.context = text[max(0, end-contextBytes):end]
-	w.held = text[end:]
+	w.writtenTail = text[max(0, end-contextBytes):end]
+	w.buffered = text[end:]
 	if end == from {
 		return nil
 	}
