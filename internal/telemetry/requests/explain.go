@@ -26,10 +26,10 @@ var waitNames = [tracepoint.InStop + 1]string{
 
 // splitIntoSteps divides the time of a request between from and to into steps of one state each. The result is valid
 // until the next call.
-func (k *Tracker) explain(r *request, from, to int64) []step {
+func (k *Tracker) splitIntoSteps(r *request, from, to int64) []step {
 	k.steps = k.steps[:0]
 	for i := 0; from < to; i++ {
-		q := query{at: from, until: to}
+		q := stateQuery{at: from, until: to}
 		var ns int64
 		if i < exactSteps {
 			q.findState(r)
@@ -40,7 +40,7 @@ func (k *Tracker) explain(r *request, from, to int64) []step {
 			q.findState(r)
 		}
 		if n := len(k.steps); n == 0 || k.steps[n-1].RequestWait != q.RequestWait {
-			k.steps = append(k.steps, step{Start: from - k.zero, RequestPart: q.RequestPart})
+			k.steps = append(k.steps, step{Start: from - k.runZero, RequestPart: q.RequestPart})
 		}
 		k.steps[len(k.steps)-1].NS += ns
 		from += ns
@@ -50,7 +50,7 @@ func (k *Tracker) explain(r *request, from, to int64) []step {
 
 // A stateQuery finds the state of a request at one moment, given by the field at. It also lowers the field until to a
 // time up to which that state is certain to last.
-type query struct {
+type stateQuery struct {
 	at, until    int64
 	wakingSocket *socket // the socket whose data ended the sleep of the last thread in the wake-up chain
 	loopIdle     bool    // that sleep is an event loop waiting for work, so its waker holds no lock
@@ -59,18 +59,18 @@ type query struct {
 
 // isBefore reports whether the query's time is before t. If so, it lowers q.until to t, since the state may change
 // then.
-func (q *query) before(t int64) bool {
+func (q *stateQuery) isBefore(t int64) bool {
 	if q.at < t {
 		q.until = min(q.until, t)
 	}
 	return q.at < t
 }
 
-func (q *query) inWindow(w window) bool { return !q.before(w.from) && q.before(w.to) }
+func (q *stateQuery) isWithin(w timeRange) bool { return !q.isBefore(w.from) && q.isBefore(w.to) }
 
 // findState sets the query's result to the state of r at the query's time.
-func (q *query) findState(r *request) {
-	if q.before(r.firstRead) {
+func (q *stateQuery) findState(r *request) {
+	if q.isBefore(r.firstRead) {
 		q.State = run.StateUnread
 		if r.inAcceptQueue {
 			q.Why = run.WhyAccept
@@ -81,15 +81,15 @@ func (q *query) findState(r *request) {
 		}
 		return
 	}
-	unsent := q.inWindow(r.unsent)
+	unsent := q.isWithin(r.unsent)
 	next := sort.Search(len(r.holds), func(i int) bool { return r.holds[i].to > q.at })
 	var holder *thread
 	own := &span{}
-	if next < len(r.holds) && q.inWindow(r.holds[next].window) && (r.end == 0 || q.before(r.end)) {
+	if next < len(r.holds) && q.isWithin(r.holds[next].timeRange) && (r.end == 0 || q.isBefore(r.end)) {
 		holder = r.holds[next].thread
-		own = q.spanOf(holder)
+		own = q.currentSpanOf(holder)
 	}
-	busy := own.state == running || own.in == tracepoint.InSleep || own.in >= tracepoint.InFile
+	busy := own.state == threadRunning || own.waitKind == tracepoint.InSleep || own.waitKind >= tracepoint.InFile
 	c, following := q.findCalls(r)
 	switch {
 	case busy:
@@ -110,10 +110,10 @@ func (q *query) findState(r *request) {
 	}
 }
 
-// spanOf returns the span of t's timeline at the query's time, or an empty span if the timeline starts later.
-func (q *query) spanOf(t *thread) *span {
+// currentSpanOf returns the span of t's timeline at the query's time, or an empty span if the timeline starts later.
+func (q *stateQuery) currentSpanOf(t *thread) *span {
 	i := t.spanIndexAt(q.at)
-	q.before(t.spanEnd(i))
+	q.isBefore(t.spanEnd(i))
 	if i < 0 {
 		return &span{}
 	}
@@ -122,10 +122,10 @@ func (q *query) spanOf(t *thread) *span {
 
 // findCalls returns the outgoing call that r was waiting for at the query's time, and r's next call. If several calls
 // are in flight, r counts as waiting for the call that ends last.
-func (q *query) findCalls(r *request) (during, following *call) {
+func (q *stateQuery) findCalls(r *request) (during, following *call) {
 	const parallel = 32
 	next := sort.Search(len(r.calls), func(i int) bool { return r.calls[i].start > q.at })
-	if next < len(r.calls) && q.before(r.calls[next].start) && r.calls[next].parent == r {
+	if next < len(r.calls) && q.isBefore(r.calls[next].start) && r.calls[next].parent == r {
 		following = r.calls[next]
 	}
 	var latest int64
@@ -138,7 +138,7 @@ func (q *query) findCalls(r *request) (during, following *call) {
 		// request instead, the request did wait.
 		awaited := (r.failed || end-minMessageGap <= r.finishTime()) &&
 			(c.end != 0 || c.socket.protocol != tracepoint.OverUDP)
-		if c.parent == r && !c.lost && !c.socket.stream() && awaited && q.before(end) && end > latest {
+		if c.parent == r && !c.lost && !c.socket.isStream() && awaited && q.isBefore(end) && end > latest {
 			during = c
 			latest = end
 		}
@@ -147,14 +147,14 @@ func (q *query) findCalls(r *request) (during, following *call) {
 }
 
 // explainCall sets the query's result for a request that waits for the call c.
-func (q *query) explainCall(c *call) {
+func (q *stateQuery) explainCall(c *call) {
 	q.State = run.StatePeer
 	q.Peer = c.socket.peer
 	switch {
-	case q.inWindow(c.unsent):
+	case q.isWithin(c.unsent):
 		q.State = run.StateUnsent
 		q.Why = c.unsentWhy
-	case c.connect:
+	case c.isConnect:
 		q.Why = run.WhyConnect
 	case c.failed || c.end == 0:
 		q.Why = run.WhyNoReply
@@ -163,14 +163,14 @@ func (q *query) explainCall(c *call) {
 
 // explainHeld sets the query's result for a time in which the thread t was working on r. s is the span of t at that
 // time.
-func (q *query) explainHeld(r *request, t *thread, s *span) {
+func (q *stateQuery) explainHeld(r *request, t *thread, s *span) {
 	q.State, q.Why = q.describeSpan(s)
 	if q.State != run.StateBlocked || !s.waitsForThread() {
 		return
 	}
 	waker := s.waker
 	q.followWakers(waker, t.spanEnd(t.spanIndexAt(q.at)))
-	if waker.forkTime < r.firstRead || waker.pid == t.pid || s.cause == byRequest {
+	if waker.forkTime < r.firstRead || waker.pid == t.pid || s.cause == wokenByOtherRequest {
 		return
 	}
 	q.Why = run.WhyChild
@@ -185,7 +185,7 @@ func (q *query) explainHeld(r *request, t *thread, s *span) {
 
 // explainQueued sets the query's result for a time in which no thread was working on the request. The thread t
 // continues the request at the time resumed.
-func (q *query) explainQueued(t *thread, resumed int64) {
+func (q *stateQuery) explainQueued(t *thread, resumed int64) {
 	q.State = run.StateQueued
 	q.followWakers(t, resumed)
 	if q.Behind == "" {
@@ -195,25 +195,25 @@ func (q *query) explainQueued(t *thread, resumed int64) {
 
 // followWakers finds the cause of a wait by following which thread woke which, starting at t. It stores the state of
 // the last thread in that chain in the query's result. t ended the wait at the time done.
-func (q *query) followWakers(t *thread, done int64) {
+func (q *stateQuery) followWakers(t *thread, done int64) {
 	for range maxWakerChain {
-		if t.parent != nil && q.before(t.forkTime) {
+		if t.parent != nil && q.isBefore(t.forkTime) {
 			done = t.forkTime
 			t = t.parent
 			continue
 		}
-		s := q.spanOf(t)
-		if s.state == unknown {
+		s := q.currentSpanOf(t)
+		if s.state == threadUnknown {
 			return
 		}
 		s, done = t.relevantSpan(t.spanIndexAt(q.at), done)
 		// the thread only polls, as the Go runtime's sysmon thread does
-		if s.in == tracepoint.InSleep && done-s.from < maxRecheckTime {
+		if s.waitKind == tracepoint.InSleep && done-s.from < maxRecheckTime {
 			q.Behind = ""
 			q.BehindWhy = ""
 			return
 		}
-		q.loopIdle = t.multiplexes && t.usesEpoll && t.mayBeIdle(s)
+		q.loopIdle = t.isEventLoop && t.usesEpoll && t.mayBeIdle(s)
 		q.Behind, q.BehindWhy = q.describeSpan(s)
 		q.wakingSocket = s.socket
 		if q.Behind != run.StateBlocked || !s.waitsForThread() {
@@ -229,36 +229,38 @@ func (q *query) followWakers(t *thread, done int64) {
 // the request.
 func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 	s := &t.spans[i]
-	idle := func(s *span) bool { return s.in == tracepoint.InEpoll || (s.in == tracepoint.InFutex && t.handsOff) }
-	small := s.state == runnable || (s.state == running && t.spanEnd(i)-s.from < minMessageGap)
+	idle := func(s *span) bool {
+		return s.waitKind == tracepoint.InEpoll || (s.waitKind == tracepoint.InFutex && t.sharesRequests)
+	}
+	small := s.state == threadRunnable || (s.state == threadRunning && t.spanEnd(i)-s.from < minMessageGap)
 	switch {
-	case !t.multiplexes:
+	case !t.isEventLoop:
 	case done == never && t.mayBeIdle(s):
-		return &span{state: asleep, in: s.in}, never
+		return &span{state: threadAsleep, waitKind: s.waitKind}, never
 	case done != never && t.usesEpoll && (idle(s) || small):
-		if j := t.sleepBefore(t.spanIndexAt(done) + 1); j > i && idle(&t.spans[j]) {
+		if j := t.lastSleepIndexBefore(t.spanIndexAt(done) + 1); j > i && idle(&t.spans[j]) {
 			i = j
 		}
 	}
 	return &t.spans[i], t.spanEnd(i)
 }
 
-func (s *span) waitsForThread() bool { return s.waker != nil && s.in < tracepoint.InReceive }
+func (s *span) waitsForThread() bool { return s.waker != nil && s.waitKind < tracepoint.InReceive }
 
 // describeSpan returns the request state and the reason that correspond to a thread's span, and stores the span's
 // details in q.
-func (q *query) describeSpan(s *span) (run.RequestState, string) {
+func (q *stateQuery) describeSpan(s *span) (run.RequestState, string) {
 	switch s.state {
-	case unknown:
+	case threadUnknown:
 		return run.StateUnattributed, ""
-	case running:
+	case threadRunning:
 		return run.StateCPU, ""
-	case runnable:
+	case threadRunnable:
 		return run.StateRunnable, ""
-	case throttled:
+	case threadThrottled:
 		return run.StateRunnable, run.WhyThrottled
 	}
-	switch s.in {
+	switch s.waitKind {
 	case tracepoint.InFile:
 		return run.StateDisk, ""
 	case tracepoint.InSync:
@@ -273,20 +275,20 @@ func (q *query) describeSpan(s *span) (run.RequestState, string) {
 	if s.socket != nil {
 		q.Peer = s.socket.peer
 	}
-	if s.cause >= byReply && s.cause <= byRelay {
+	if s.cause >= wokenByReply && s.cause <= wokenByRelayedMessage {
 		return run.StatePeer, causeNames[s.cause]
 	}
 	if q.loopIdle && s.waker != nil {
 		return run.StateBlocked, ""
 	}
 	if q.In == "" {
-		q.In = waitNames[s.in]
+		q.In = waitNames[s.waitKind]
 	}
-	if s.waker != nil && (q.By == "" || s.in == tracepoint.InChild) {
+	if s.waker != nil && (q.By == "" || s.waitKind == tracepoint.InChild) {
 		q.By = s.waker.name
 		q.PID = int(s.waker.pid)
 	}
-	switch s.in {
+	switch s.waitKind {
 	case tracepoint.InSleep:
 		return run.StateBlocked, run.WhyTimer
 	case tracepoint.InChild:
@@ -297,6 +299,6 @@ func (q *query) describeSpan(s *span) (run.RequestState, string) {
 
 // causeNames maps each cause of a wake-up to the reason that samples report for the wait.
 var causeNames = [...]string{
-	byTimer: run.WhyTimer, byThread: run.WhyThread, byRequest: run.WhyRequest, byNoReply: run.WhyNoReply,
-	byConnect: run.WhyConnect, byRelay: run.WhyRelayed, byClient: run.WhyClient, byMessage: run.WhyMessage,
+	wokenByTimer: run.WhyTimer, wokenByThread: run.WhyThread, wokenByOtherRequest: run.WhyRequest, wokenWithoutReply: run.WhyNoReply,
+	wokenByConnect: run.WhyConnect, wokenByRelayedMessage: run.WhyRelayed, wokenByOwnClient: run.WhyClient, wokenByOtherClient: run.WhyMessage,
 }

@@ -18,18 +18,18 @@ type socket struct {
 	key      connKey
 	port     string
 	peer     run.Endpoint
-	other    *socket // the other end of the connection, if that end is traced too
+	otherEnd *socket // the other end of the connection, if that end is traced too
 
-	lastUsed      int64
-	closed        bool
-	missedEvents  bool    // events were missed, so a request may have been read without a record
-	unreadSince   int64   // arrival time of the unread data; 0 if there is none
-	arrivedTraced bool    // whether the unread data arrived while tracing was on
-	reader        *thread // the thread that read from the socket last
-	exchanges     int
+	lastUsed            int64
+	closed              bool
+	missedEvents        bool    // events were missed, so a request may have been read without a record
+	unreadSince         int64   // arrival time of the unread data; 0 if there is none
+	arrivedWhileTracing bool    // whether the unread data arrived while tracing was on
+	reader              *thread // the thread that read from the socket last
+	exchangeCount       int
 	// outOfOrderScore rises when a message breaks the request-reply order, and falls with each exchange. A high score
 	// marks the socket as a stream.
-	odd int
+	outOfOrderScore int
 
 	request *request // the latest request on the socket
 	call    *call
@@ -43,15 +43,15 @@ type connKey struct {
 
 // An exchange is a message and its reply. It holds the fields that requests and calls have in common.
 type exchange struct {
-	socket     *socket
-	start, end int64 // end is 0 before the reply, and advances with each part of the reply
-	counted    bool  // whether the exchange began while tracing was on, and so counts in samples
-	failed     bool  // whether the connection closed without a reply
+	socket          *socket
+	start, end      int64 // end is 0 before the reply, and advances with each part of the reply
+	countsInSamples bool  // whether the exchange began while tracing was on, and so counts in samples
+	failed          bool  // whether the connection closed without a reply
 	// lost is set if the reply cannot be matched with its message, because events were missed or messages were out of
 	// order.
 	lost bool
 	// unsent is the interval in which written data waited in the socket's send queue.
-	unsent    window
+	unsent    timeRange
 	unsentWhy string
 }
 
@@ -60,21 +60,21 @@ type request struct {
 	exchange
 	reader              *thread
 	firstRead, lastRead int64
-	reads               int // number of small reads whose data arrived separately
-	readerSleeps        int // the reading thread's sleepCount at the time lastRead
+	smallReadCount      int // number of small reads whose data arrived separately
+	readerSleepCount    int // the reading thread's sleepCount at the time lastRead
 	inAcceptQueue       bool
 	// overlapped is set if the request seems to overlap with another message on its socket.
 	overlapped bool
 	// handedOff is set if a thread other than the reader wrote the reply.
-	handedOff bool
-	summed    bool // whether the request has been added to a sample; it then no longer changes
-	holds     []hold
-	calls     []*call // calls made for the request, sorted by start time
+	handedOff     bool
+	addedToSample bool // whether the request has been added to a sample; it then no longer changes
+	holds         []hold
+	calls         []*call // calls made for the request, sorted by start time
 }
 
 // A hold is an interval in which a thread worked on a request, or slept while it was responsible for the request.
 type hold struct {
-	window
+	timeRange
 	thread *thread
 }
 
@@ -82,9 +82,9 @@ type hold struct {
 type call struct {
 	exchange
 	// isConnect is set if the call is an attempt to connect.
-	connect bool
-	written int64
-	caller  *thread
+	isConnect bool
+	lastWrite int64
+	caller    *thread
 	// parent is the request for which the call was made, if it is known.
 	parent *request
 	// callee is the request that the call caused at the peer, if the peer is traced.
@@ -133,15 +133,15 @@ func (r *request) finishTime() int64 { return max(cmp.Or(r.end, never), r.unsent
 
 // isStream reports whether the socket carries a stream instead of requests and replies. That is the case if more than
 // about a quarter of its recent messages broke the request-reply order.
-func (s *socket) stream() bool {
-	return s.odd > 8 || (!s.accepted && s.other != nil && s.other.odd > 8)
+func (s *socket) isStream() bool {
+	return s.outOfOrderScore > 8 || (!s.accepted && s.otherEnd != nil && s.otherEnd.outOfOrderScore > 8)
 }
 
-func (s *socket) countOutOfOrder() { s.odd = min(s.odd+4, 64) }
+func (s *socket) countOutOfOrder() { s.outOfOrderScore = min(s.outOfOrderScore+4, 64) }
 
 func (s *socket) countExchange() {
-	s.exchanges++
-	s.odd = max(s.odd-1, 0)
+	s.exchangeCount++
+	s.outOfOrderScore = max(s.outOfOrderScore-1, 0)
 }
 
 // latestExchange returns the socket's latest request or call, or nil.
@@ -155,7 +155,7 @@ func (s *socket) latestExchange() *exchange {
 	return nil
 }
 
-func (k *Tracker) onSocket(e *tracepoint.Event) {
+func (k *Tracker) handleSocketEvent(e *tracepoint.Event) {
 	s := k.sockets[e.Socket]
 	if s == nil {
 		s = &socket{accepted: e.Flags&tracepoint.Accepted != 0}
@@ -165,13 +165,13 @@ func (k *Tracker) onSocket(e *tracepoint.Event) {
 	switch e.Kind {
 	case tracepoint.Arrived:
 		s.unreadSince = k.now
-		s.arrivedTraced = k.tracing()
+		s.arrivedWhileTracing = k.isTracing()
 	case tracepoint.Drained:
 		if x := s.latestExchange(); x != nil {
 			x.markDrained(min(e.Arg, k.now))
 		}
 	case tracepoint.Connected:
-		if c := s.call; c != nil && c.connect {
+		if c := s.call; c != nil && c.isConnect {
 			c.end = k.now
 		}
 	case tracepoint.Closed:
@@ -179,19 +179,19 @@ func (k *Tracker) onSocket(e *tracepoint.Event) {
 	case tracepoint.SocketCut:
 		k.resetSocket(s)
 	default:
-		k.onSocketSyscall(k.identifySocket(s, e), k.thread(e), e)
+		k.handleSocketSyscall(k.identifySocket(s, e), k.findOrAddThread(e), e)
 	}
 }
 
-// onSocketSyscall handles a thread's system call on a socket.
-func (k *Tracker) onSocketSyscall(s *socket, t *thread, e *tracepoint.Event) {
-	t.enterState(running, k.now) // the thread may have been running since before tracing began
+// handleSocketSyscall handles a thread's system call on a socket.
+func (k *Tracker) handleSocketSyscall(s *socket, t *thread, e *tracepoint.Event) {
+	t.enterState(threadRunning, k.now) // the thread may have been running since before tracing began
 	switch e.Kind {
 	case tracepoint.Connecting:
-		k.startCall(s, t).connect = true
+		k.startCall(s, t).isConnect = true
 	case tracepoint.ReceivedNothing:
 		// A thread that keeps polling for more data is not working on a reply to the data that it has read.
-		if r := s.request; r != nil && t == r.reader && t.sleeps > r.readerSleeps && !t.multiplexes {
+		if r := s.request; r != nil && t == r.reader && t.sleepCount > r.readerSleepCount && !t.isEventLoop {
 			s.countOutOfOrder()
 		}
 	case tracepoint.Received:
@@ -248,7 +248,7 @@ func (k *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
 	if remote.Addr().IsLoopback() {
 		s.key.netns = e.NetNS
 	}
-	s.peer = run.Endpoint{Node: k.names[remote.Addr()], Addr: remote.String()}
+	s.peer = run.Endpoint{Node: k.nodeNamesByAddr[remote.Addr()], Addr: remote.String()}
 	switch {
 	case e.Protocol == tracepoint.OverUDP:
 		s.peer.Addr = "udp:" + s.peer.Addr
@@ -258,10 +258,10 @@ func (k *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
 		s.peer.Addr = remote.Addr().String()
 	}
 	k.socketsByAddr[s.key] = s
-	if other := k.socketsByAddr[connKey{remote, local, s.key.netns}]; other != nil && other.other == nil {
-		s.other = other
+	if other := k.socketsByAddr[connKey{remote, local, s.key.netns}]; other != nil && other.otherEnd == nil {
+		s.otherEnd = other
 		s.peer.Node = other.node.name
-		other.other = s
+		other.otherEnd = s
 		other.peer.Node = s.node.name
 	}
 	return s
@@ -271,14 +271,14 @@ func (k *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
 // one. arrived is when the data arrived, and known reports whether that time is reliable.
 func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e *tracepoint.Event) {
 	switch {
-	case s.stream() && s.other != nil && s.other.node != s.node:
-		t.recordSocketWakeup(byRelay, s, arrived)
-	case s == t.lastServed && !t.multiplexes:
-		t.recordSocketWakeup(byClient, s, arrived)
+	case s.isStream() && s.otherEnd != nil && s.otherEnd.node != s.node:
+		t.recordSocketWakeup(wokenByRelayedMessage, s, arrived)
+	case s == t.lastServedSocket && !t.isEventLoop:
+		t.recordSocketWakeup(wokenByOwnClient, s, arrived)
 	default:
-		t.recordSocketWakeup(byMessage, s, arrived)
+		t.recordSocketWakeup(wokenByOtherClient, s, arrived)
 	}
-	t.lastServed = s
+	t.lastServedSocket = s
 	t.pendingCall = nil
 	r := s.request
 	overlapped := r != nil && r.end-arrived > minMessageGap
@@ -287,7 +287,7 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 		// order.
 		overlapped = true
 		s.countOutOfOrder()
-		r.counted = false
+		r.countsInSamples = false
 		r.lost = true
 	}
 	if r == nil || !r.awaitsReply() {
@@ -296,10 +296,10 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 		}
 		s.countExchange()
 		// The kernel records the arrival of data on a new socket only while tracing is on.
-		counted := (s.arrivedTraced && s.unreadSince != 0) ||
-			(s.unreadSince == 0 && known && (s.reader == nil || k.tracing()))
+		counted := (s.arrivedWhileTracing && s.unreadSince != 0) ||
+			(s.unreadSince == 0 && known && (s.reader == nil || k.isTracing()))
 		r = &request{
-			exchange: exchange{socket: s, start: arrived, counted: counted},
+			exchange: exchange{socket: s, start: arrived, countsInSamples: counted},
 			reader:   t, firstRead: k.now, inAcceptQueue: e.Flags&tracepoint.Early != 0, overlapped: overlapped,
 		}
 		s.request = r
@@ -307,21 +307,21 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 	}
 	const smallMessage = 512
 	if s.unreadSince != 0 && e.Other < smallMessage {
-		r.reads++
-		if r.reads > 2 { // more reads than a header and a body would need
+		r.smallReadCount++
+		if r.smallReadCount > 2 { // more reads than a header and a body would need
 			r.overlapped = true
 			s.countOutOfOrder()
 		}
 	}
 	r.lastRead = k.now
-	r.readerSleeps = t.sleeps
-	t.switchTo(r, k.now)
+	r.readerSleepCount = t.sleepCount
+	t.switchToRequest(r, k.now)
 }
 
 // writeReply handles a write by thread t to the accepted socket s, which is all or part of a reply.
 func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 	r := s.request
-	t.lastServed = s
+	t.lastServedSocket = s
 	t.lastReply = k.now
 	t.pendingCall = nil
 	if s.missedEvents {
@@ -330,14 +330,14 @@ func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 	if r == nil { // the write is a greeting, or the reply to a request from before tracing began
 		return
 	}
-	if r.summed || (!r.awaitsReply() && t.current != r && r.unsentWhy == "" && k.now-r.end > minMessageGap) {
+	if r.addedToSample || (!r.awaitsReply() && t.currentRequest != r && r.unsentWhy == "" && k.now-r.end > minMessageGap) {
 		s.countOutOfOrder()
 		return
 	}
 	if t.lastReadSocket != nil && t.lastReadSocket.call != nil && r.awaitsReply() {
 		r.adoptCall(t.lastReadSocket.call)
 	}
-	t.switchTo(r, k.now)
+	t.switchToRequest(r, k.now)
 	r.handedOff = r.handedOff || t != r.reader
 	r.end = k.now
 	r.recordWrite(flags, k.now)
@@ -348,14 +348,14 @@ func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 // of a busy server nearly always begins while tracing is paused.
 func (k *Tracker) inferStalledRequest(s *socket, t *thread) *request {
 	s.missedEvents = false
-	from := k.lastWindow().from
-	if !k.tracing() || k.now-from < int64(Lag) {
+	from := k.lastTracingWindow().from
+	if !k.isTracing() || k.now-from < int64(Lag) {
 		return nil
 	}
-	s.request = &request{exchange: exchange{socket: s, start: from, counted: true}, reader: t, firstRead: from}
+	s.request = &request{exchange: exchange{socket: s, start: from, countsInSamples: true}, reader: t, firstRead: from}
 	k.requests = append(k.requests, s.request)
-	if t.current == nil && !t.multiplexes {
-		t.switchTo(s.request, from)
+	if t.currentRequest == nil && !t.isEventLoop {
+		t.switchToRequest(s.request, from)
 	}
 	return s.request
 }
@@ -364,7 +364,7 @@ func (k *Tracker) inferStalledRequest(s *socket, t *thread) *request {
 // missing or wrong, because the thread that made the call may have had no current request then, or may have read
 // several requests at once.
 func (r *request) adoptCall(c *call) {
-	if c.parent == r || c.start < r.firstRead || c.socket.stream() {
+	if c.parent == r || c.start < r.firstRead || c.socket.isStream() {
 		return
 	}
 	if n := len(r.calls); n > 0 && (c.parent != nil || r.calls[n-1].start > c.start) {
@@ -378,8 +378,8 @@ func (r *request) adoptCall(c *call) {
 }
 
 func (k *Tracker) startCall(s *socket, t *thread) *call {
-	c := &call{exchange: exchange{socket: s, start: k.now, counted: k.tracing()}, caller: t}
-	if r := t.current; r != nil && !r.summed && (r.awaitsReply() || !t.multiplexes) && len(r.calls) < maxHoldsOrCalls {
+	c := &call{exchange: exchange{socket: s, start: k.now, countsInSamples: k.isTracing()}, caller: t}
+	if r := t.currentRequest; r != nil && !r.addedToSample && (r.awaitsReply() || !t.isEventLoop) && len(r.calls) < maxHoldsOrCalls {
 		c.parent = r
 		r.calls = append(r.calls, c)
 	}
@@ -390,12 +390,12 @@ func (k *Tracker) startCall(s *socket, t *thread) *call {
 }
 
 // resumeParentRequest makes t continue with the request for which the call c was made.
-func (t *thread) resumeCaller(c *call, now int64) {
+func (t *thread) resumeParentRequest(c *call, now int64) {
 	switch {
-	case c.parent != nil && !c.parent.summed && !c.parent.lost && (c.caller == t || t.multiplexes):
-		t.switchTo(c.parent, now)
-	case t.multiplexes:
-		t.switchTo(nil, now)
+	case c.parent != nil && !c.parent.addedToSample && !c.parent.lost && (c.caller == t || t.isEventLoop):
+		t.switchToRequest(c.parent, now)
+	case t.isEventLoop:
+		t.switchToRequest(nil, now)
 	}
 }
 
@@ -404,43 +404,43 @@ func (k *Tracker) writeCall(s *socket, t *thread, flags tracepoint.Flags) {
 	c := s.call
 	switch {
 	case c == nil:
-	case c.connect:
-		t.recordSocketWakeup(byConnect, s, c.end)
+	case c.isConnect:
+		t.recordSocketWakeup(wokenByConnect, s, c.end)
 		if c.parent != nil && c.parent.awaitsReply() {
-			t.resumeCaller(c, k.now)
+			t.resumeParentRequest(c, k.now)
 		}
-	case c.awaitsReply() && k.now-c.written > minMessageGap && (c.parent == nil || c.parent != t.current) &&
+	case c.awaitsReply() && k.now-c.lastWrite > minMessageGap && (c.parent == nil || c.parent != t.currentRequest) &&
 		c.unsentWhy == "":
 		s.countOutOfOrder()
 		c.lost = true
 	}
-	if c == nil || c.connect || !c.awaitsReply() {
+	if c == nil || c.isConnect || !c.awaitsReply() {
 		s.countExchange()
 		c = k.startCall(s, t)
 	}
-	c.written = k.now
+	c.lastWrite = k.now
 	c.recordWrite(flags, k.now)
 }
 
 // readReply handles a read by thread t from the outgoing socket s, which is all or part of the reply to a call.
 func (k *Tracker) readReply(s *socket, t *thread, arrived int64) {
-	t.recordSocketWakeup(byReply, s, arrived)
+	t.recordSocketWakeup(wokenByReply, s, arrived)
 	t.pendingCall = nil
 	c := s.call
 	if c == nil {
 		return
 	}
-	t.resumeCaller(c, k.now)
+	t.resumeParentRequest(c, k.now)
 	switch {
-	case c.connect: // the peer sent a greeting, which is not a reply
+	case c.isConnect: // the peer sent a greeting, which is not a reply
 	case c.end != 0 && s.unreadSince == 0: // the thread read more of a reply that had already arrived
-	case c.end != 0 && arrived-c.end > minMessageGap && (c.parent == nil || c.parent.summed):
+	case c.end != 0 && arrived-c.end > minMessageGap && (c.parent == nil || c.parent.addedToSample):
 		s.countOutOfOrder()
 	default:
 		c.end = max(arrived, c.start)
 		c.markDrained(c.end)
-		if s.other != nil && s.other.request != nil && s.other.request.finishTime() >= c.start-minMessageGap {
-			c.callee = s.other.request
+		if s.otherEnd != nil && s.otherEnd.request != nil && s.otherEnd.request.finishTime() >= c.start-minMessageGap {
+			c.callee = s.otherEnd.request
 		}
 	}
 }
@@ -464,7 +464,7 @@ func (k *Tracker) resetSocket(s *socket) {
 		x.lost = true
 	}
 	// A socket with few exchanges may belong to a subscriber, whose messages are not replies.
-	s.missedEvents = s.exchanges > 2 && !s.stream()
+	s.missedEvents = s.exchangeCount > 2 && !s.isStream()
 	s.request = nil
 	s.call = nil
 	s.unreadSince = 0

@@ -11,12 +11,12 @@ import (
 
 // These constants limit the size of a sample.
 const (
-	lowestBucket = int64(250 * time.Microsecond)
-	maxGroups    = 64 // beyond this many groups, callers and peers are recorded without their address
-	maxParts     = 12 // beyond this many parts, the waking thread's name and the peer's address are dropped
-	maxSteps     = 12
-	maxCallees   = 3
-	maxDepth     = 5
+	lowestLatencyBucket = int64(250 * time.Microsecond)
+	maxGroups           = 64 // beyond this many groups, callers and peers are recorded without their address
+	maxParts            = 12 // beyond this many parts, the waking thread's name and the peer's address are dropped
+	maxSlowRequestSteps = 12
+	maxCallees          = 3
+	maxCalleeDepth      = 5
 )
 
 // A node is a traced node, with its statistics for the current interval.
@@ -27,11 +27,11 @@ type node struct {
 
 // intervalSums accumulates a node's statistics for the current interval.
 type intervalSums struct {
-	served, open       servedGroups
-	calls              []run.Calls
-	cpu                map[string]int64
-	lost               int64
-	slowest, costliest topRequest
+	finished, unfinished requestGroups
+	calls                []run.Calls
+	cpuByThreadName      map[string]int64
+	lostRequests         int64
+	slowest, mostCPU     topRequest
 }
 
 // A topRequest tracks the request with the highest value, such as latency or CPU time, among those seen so far.
@@ -40,20 +40,20 @@ type topRequest struct {
 	value   int64
 }
 
-func (best *topRequest) offer(r *request, value int64) {
+func (best *topRequest) replaceIfHigher(r *request, value int64) {
 	if value > best.value {
 		*best = topRequest{r, value}
 	}
 }
 
-func newIntervalSums() intervalSums { return intervalSums{cpu: map[string]int64{}} }
+func newIntervalSums() intervalSums { return intervalSums{cpuByThreadName: map[string]int64{}} }
 
 // requestGroups holds the totals of requests, grouped by port, caller and latency bucket.
-type servedGroups []run.Served
+type requestGroups []run.Served
 
 // findOrAddGroup returns the group for a request of the given age on a socket, and creates the group if necessary.
-func (all *servedGroups) groupFor(s *socket, age int64) *run.Served {
-	below := lowestBucket
+func (all *requestGroups) findOrAddGroup(s *socket, age int64) *run.Served {
+	below := lowestLatencyBucket
 	for below <= age {
 		below *= 4
 	}
@@ -63,17 +63,17 @@ func (all *servedGroups) groupFor(s *socket, age int64) *run.Served {
 	}
 	for i := range *all {
 		g := &(*all)[i]
-		if g.Below == below && g.Stream == s.stream() && g.Port == s.port &&
+		if g.Below == below && g.Stream == s.isStream() && g.Port == s.port &&
 			(g.Caller == s.peer || g.Caller == caller) {
 			return g
 		}
 	}
-	*all = append(*all, run.Served{Port: s.port, Caller: caller, Below: below, Stream: s.stream()})
+	*all = append(*all, run.Served{Port: s.port, Caller: caller, Below: below, Stream: s.isStream()})
 	return &(*all)[len(*all)-1]
 }
 
-func (all *servedGroups) add(r *request, age int64, steps []step) {
-	g := all.groupFor(r.socket, age)
+func (all *requestGroups) add(r *request, age int64, steps []step) {
+	g := all.findOrAddGroup(r.socket, age)
 	g.Count++
 	g.Max = max(g.Max, age)
 	g.Overlapped += boolToInt(r.overlapped)
@@ -107,7 +107,7 @@ func addPart(parts []run.RequestPart, p *run.RequestPart) []run.RequestPart {
 }
 
 // condense sorts each group's parts by time, drops the details of small parts, and returns the groups.
-func (all servedGroups) condensed() []run.Served {
+func (all requestGroups) condense() []run.Served {
 	longest := func(a, b run.RequestPart) int { return cmp.Compare(b.NS, a.NS) }
 	for i, g := range all {
 		slices.SortStableFunc(g.Parts, longest)
@@ -136,23 +136,23 @@ func (k *Tracker) sumRequests(end int64) (oldest int64) {
 	k.requests = slices.DeleteFunc(k.requests, func(r *request) bool {
 		switch {
 		case r.lost:
-			r.socket.node.lost += boolToInt(r.counted)
+			r.socket.node.lostRequests += boolToInt(r.countsInSamples)
 		case r.finishTime() > end || r.replyMayContinue(end):
-			if !r.socket.stream() {
+			if !r.socket.isStream() {
 				oldest = min(oldest, r.start)
 			}
-			k.sumOpen(r, end)
+			k.sumUnfinishedRequest(r, end)
 			return false
-		case r.counted:
-			k.sumServed(r)
+		case r.countsInSamples:
+			k.sumFinishedRequest(r)
 		}
-		r.summed = true
+		r.addedToSample = true
 		return true
 	})
 	for _, s := range k.sockets {
 		if s.accepted && s.protocol == tracepoint.OverTCP && !s.closed && s.unreadSince != 0 && s.reader != nil {
-			unread := exchange{socket: s, start: s.unreadSince, counted: s.arrivedTraced}
-			k.sumOpen(&request{exchange: unread, reader: s.reader, firstRead: never}, end)
+			unread := exchange{socket: s, start: s.unreadSince, countsInSamples: s.arrivedWhileTracing}
+			k.sumUnfinishedRequest(&request{exchange: unread, reader: s.reader, firstRead: never}, end)
 		}
 	}
 	return oldest
@@ -161,26 +161,26 @@ func (k *Tracker) sumRequests(end int64) (oldest int64) {
 // replyMayContinue reports whether the thread that has written a part of the reply is still busy with the request.
 func (r *request) replyMayContinue(now int64) bool {
 	t := r.holds[len(r.holds)-1].thread
-	return t.current == r && r.socket.request == r && !r.socket.closed && !t.multiplexes &&
-		t.lastSpan().in != tracepoint.InFutex && now-r.end < timelineRetention
+	return t.currentRequest == r && r.socket.request == r && !r.socket.closed && !t.isEventLoop &&
+		t.lastSpan().waitKind != tracepoint.InFutex && now-r.end < timelineRetention
 }
 
 // sumUnfinishedRequest adds the time that an unfinished request spent in the current interval to its node's totals.
-func (k *Tracker) sumOpen(r *request, end int64) {
+func (k *Tracker) sumUnfinishedRequest(r *request, end int64) {
 	// Closing a Unix socket causes no event, so a request on such a socket may be gone unless a thread is working on
 	// it.
-	gone := r.socket.protocol == tracepoint.OverUnix && r.awaitsReply() && r.reader.current != r
-	if r.counted && r.start < end && r.finishTime() > end && !gone {
-		r.socket.node.open.add(r, end-r.start, k.explain(r, max(r.start, k.lastFlush), end))
+	gone := r.socket.protocol == tracepoint.OverUnix && r.awaitsReply() && r.reader.currentRequest != r
+	if r.countsInSamples && r.start < end && r.finishTime() > end && !gone {
+		r.socket.node.unfinished.add(r, end-r.start, k.splitIntoSteps(r, max(r.start, k.lastFlush), end))
 	}
 }
 
 // sumFinishedRequest adds a finished request to its node's totals.
-func (k *Tracker) sumServed(r *request) {
+func (k *Tracker) sumFinishedRequest(r *request) {
 	n := r.socket.node
-	steps := k.explain(r, r.start, r.finishTime())
-	n.served.add(r, r.finishTime()-r.start, steps)
-	if r.socket.stream() {
+	steps := k.splitIntoSteps(r, r.start, r.finishTime())
+	n.finished.add(r, r.finishTime()-r.start, steps)
+	if r.socket.isStream() {
 		return
 	}
 	var cpu int64
@@ -189,22 +189,22 @@ func (k *Tracker) sumServed(r *request) {
 			cpu += steps[i].NS
 		}
 	}
-	n.slowest.offer(r, r.finishTime()-r.start)
-	n.costliest.offer(r, cpu)
+	n.slowest.replaceIfHigher(r, r.finishTime()-r.start)
+	n.mostCPU.replaceIfHigher(r, cpu)
 }
 
 // sumCalls adds the outgoing calls that finished by the time end to their nodes' totals.
 func (k *Tracker) sumCalls(end int64) {
 	k.calls = slices.DeleteFunc(k.calls, func(c *call) bool {
-		if c.lost || !c.counted || (c.end == 0 && c.socket.call != c) {
+		if c.lost || !c.countsInSamples || (c.end == 0 && c.socket.call != c) {
 			return true
 		}
 		if c.end == 0 || c.end > end {
 			return false
 		}
-		sum := c.socket.node.callsTo(c.socket)
+		sum := c.socket.node.callTotalsFor(c.socket)
 		ns := c.end - c.start
-		if c.connect {
+		if c.isConnect {
 			sum.Connects++
 			sum.ConnectNS += ns
 			return true
@@ -224,17 +224,17 @@ func (k *Tracker) sumCalls(end int64) {
 }
 
 // callTotalsFor returns the totals of the node's calls to the peer of s, and creates them if necessary.
-func (n *node) callsTo(s *socket) *run.Calls {
+func (n *node) callTotalsFor(s *socket) *run.Calls {
 	peer := s.peer
 	if len(n.calls) >= maxGroups {
 		peer.Addr = ""
 	}
 	for i := range n.calls {
-		if c := &n.calls[i]; c.Stream == s.stream() && (c.Peer == s.peer || c.Peer == peer) {
+		if c := &n.calls[i]; c.Stream == s.isStream() && (c.Peer == s.peer || c.Peer == peer) {
 			return c
 		}
 	}
-	n.calls = append(n.calls, run.Calls{Peer: peer, Stream: s.stream()})
+	n.calls = append(n.calls, run.Calls{Peer: peer, Stream: s.isStream()})
 	return &n.calls[len(n.calls)-1]
 }
 
@@ -242,38 +242,38 @@ func (n *node) callsTo(s *socket) *run.Calls {
 func (k *Tracker) sumCPU(t *thread, end int64) {
 	var ns int64
 	for i := max(t.spanIndexAt(k.lastFlush), 0); i < len(t.spans); i++ {
-		if t.spans[i].state == running {
+		if t.spans[i].state == threadRunning {
 			ns += k.tracedTime(max(t.spans[i].from, k.lastFlush), min(t.spanEnd(i), end))
 		}
 	}
 	if ns > 0 {
-		t.node.cpu[t.name] += ns
+		t.node.cpuByThreadName[t.name] += ns
 	}
 }
 
-func (k *Tracker) sample(n *node, end int64) run.RequestSample {
+func (k *Tracker) buildSample(n *node, end int64) run.RequestSample {
 	s := run.RequestSample{
-		T: end - k.zero, For: end - k.lastFlush, Node: n.name, Traced: k.tracedTime(k.lastFlush, end), Lost: n.lost,
-		Served: n.served.condensed(), Open: n.open.condensed(), Calls: n.calls, CPU: n.cpu,
+		T: end - k.runZero, For: end - k.lastFlush, Node: n.name, Traced: k.tracedTime(k.lastFlush, end), Lost: n.lostRequests,
+		Served: n.finished.condense(), Open: n.unfinished.condense(), Calls: n.calls, CPU: n.cpuByThreadName,
 	}
 	if r := n.slowest.request; r != nil {
-		s.Slow = append(s.Slow, k.waterfall(r, maxDepth))
+		s.Slow = append(s.Slow, k.buildSlowRequest(r, maxCalleeDepth))
 	}
-	if r := n.costliest.request; r != n.slowest.request && n.costliest.value >= minMessageGap {
-		s.Slow = append(s.Slow, k.waterfall(r, maxDepth))
+	if r := n.mostCPU.request; r != n.slowest.request && n.mostCPU.value >= minMessageGap {
+		s.Slow = append(s.Slow, k.buildSlowRequest(r, maxCalleeDepth))
 	}
 	return s
 }
 
 // buildSlowRequest returns the timeline of a finished request and, recursively, of the requests that its longest calls
 // caused.
-func (k *Tracker) waterfall(r *request, depth int) run.SlowRequest {
+func (k *Tracker) buildSlowRequest(r *request, depth int) run.SlowRequest {
 	s := r.socket
 	slow := run.SlowRequest{
 		Node: s.node.name, Port: s.port, Caller: s.peer, PID: int(r.reader.pid), Command: r.reader.name,
-		Start: r.start - k.zero, NS: r.finishTime() - r.start,
+		Start: r.start - k.runZero, NS: r.finishTime() - r.start,
 	}
-	slow.Steps = mergeSteps(k.explain(r, r.start, r.finishTime()), slow.NS)
+	slow.Steps = mergeSteps(k.splitIntoSteps(r, r.start, r.finishTime()), slow.NS)
 	if s.protocol == tracepoint.OverTCP {
 		slow.Caller.Addr = s.key.remote.String()
 	}
@@ -282,7 +282,7 @@ func (k *Tracker) waterfall(r *request, depth int) run.SlowRequest {
 	})
 	slices.SortStableFunc(calls, func(a, b *call) int { return cmp.Compare(b.end-b.start, a.end-a.start) })
 	for _, c := range calls[:min(len(calls), maxCallees, depth)] {
-		slow.Callees = append(slow.Callees, k.waterfall(c.callee, depth-1))
+		slow.Callees = append(slow.Callees, k.buildSlowRequest(c.callee, depth-1))
 	}
 	slices.SortFunc(slow.Callees, func(a, b run.SlowRequest) int { return cmp.Compare(a.Start, b.Start) })
 	return slow
@@ -296,7 +296,7 @@ func mergeSteps(steps []step, total int64) (result []step) {
 			steps[i].RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: s.State}, NS: s.NS}
 		}
 	}
-	if len(steps) <= maxSteps {
+	if len(steps) <= maxSlowRequestSteps {
 		return slices.Clone(steps)
 	}
 	var parts []run.RequestPart

@@ -20,31 +20,31 @@ type thread struct {
 
 	// currentRequest is the request that the thread works on. It is set by a read, and lasts until the thread turns to
 	// another socket or sleeps after the reply.
-	current        *request
-	lastServed     *socket // the accepted socket that the thread used last
-	lastReply      int64   // when the thread last wrote to an accepted socket
-	lastReadSocket *socket // the socket that the thread read last; nil if it has slept since
-	pendingCall    *call   // the thread's last outgoing call; nil once the thread reads or replies
+	currentRequest   *request
+	lastServedSocket *socket // the accepted socket that the thread used last
+	lastReply        int64   // when the thread last wrote to an accepted socket
+	lastReadSocket   *socket // the socket that the thread read last; nil if it has slept since
+	pendingCall      *call   // the thread's last outgoing call; nil once the thread reads or replies
 	// lockFutex is the futex on which this thread last slept when a thread that served another request woke it. Such a
 	// futex is taken to be a lock.
 	lockFutex  uint32
-	sleeps     int  // number of sleeps so far
+	sleepCount int  // number of sleeps so far
 	wokenOnCPU bool // the thread was woken while still on the CPU, so its next sleep may not be a real one
 
-	hasWritten  bool // whether the thread has written to a socket
-	usesEpoll   bool // whether the thread has slept in epoll
-	multiplexes bool // whether the thread sleeps with requests unanswered, as an event loop does
-	handsOff    bool // whether the thread has worked on the same request as another thread
+	hasWritten     bool // whether the thread has written to a socket
+	usesEpoll      bool // whether the thread has slept in epoll
+	isEventLoop    bool // whether the thread sleeps with requests unanswered, as an event loop does
+	sharesRequests bool // whether the thread has worked on the same request as another thread
 }
 
 type threadState uint8
 
 const (
-	unknown threadState = iota
-	running
-	runnable
-	throttled
-	asleep
+	threadUnknown threadState = iota
+	threadRunning
+	threadRunnable
+	threadThrottled
+	threadAsleep
 )
 
 // A span is an interval of a thread's timeline with one scheduler state.
@@ -53,7 +53,7 @@ type span struct {
 	futex uint32 // low 32 bits of the address of the futex that the thread sleeps on
 	state threadState
 	// waitKind is the kind of wait that the thread sleeps in.
-	in tracepoint.Wait
+	waitKind tracepoint.Wait
 	wakeup
 }
 
@@ -67,19 +67,19 @@ type wakeup struct {
 type wakeCause uint8
 
 const (
-	byTimer   wakeCause = iota + 1
-	byThread            // woken by the thread in wakeup.waker
-	byRequest           // like wokenByThread, but the waker was serving another request
-	byReply             // a reply arrived on wakeup.socket; the causes below also set that field
-	byNoReply
-	byConnect
-	byRelay
-	byClient  // data arrived from the client that the thread served last
-	byMessage // data arrived from another client
+	wokenByTimer        wakeCause = iota + 1
+	wokenByThread                 // woken by the thread in wakeup.waker
+	wokenByOtherRequest           // like wokenByThread, but the waker was serving another request
+	wokenByReply                  // a reply arrived on wakeup.socket; the causes below also set that field
+	wokenWithoutReply
+	wokenByConnect
+	wokenByRelayedMessage
+	wokenByOwnClient   // data arrived from the client that the thread served last
+	wokenByOtherClient // data arrived from another client
 )
 
 const (
-	maxSpans = 1 << 16
+	maxSpansPerThread = 1 << 16
 	// maxRecheckTime is the longest time that a thread may run between two sleeps for them to count as one wait that is
 	// retried after a timeout.
 	maxRecheckTime = int64(500 * time.Microsecond)
@@ -102,9 +102,9 @@ func (t *thread) spanEnd(i int) int64 {
 
 // lastSleepIndexBefore returns the index of the last sleep before span i, or -1 if there is none among the 16 spans
 // before it.
-func (t *thread) sleepBefore(i int) int {
-	for j := i - 1; j >= max(i-16, 0) && t.spans[j].state != unknown; j-- {
-		if t.spans[j].state == asleep {
+func (t *thread) lastSleepIndexBefore(i int) int {
+	for j := i - 1; j >= max(i-16, 0) && t.spans[j].state != threadUnknown; j-- {
+		if t.spans[j].state == threadAsleep {
 			return j
 		}
 	}
@@ -118,8 +118,8 @@ func (t *thread) enterState(s threadState, now int64) {
 }
 
 // trimSpans drops the spans that ended before a time, once they make up half of the timeline.
-func (t *thread) trim(before int64) {
-	if old := max(t.spanIndexAt(before), len(t.spans)-maxSpans); old > 0 && old >= len(t.spans)/2 {
+func (t *thread) trimSpans(before int64) {
+	if old := max(t.spanIndexAt(before), len(t.spans)-maxSpansPerThread); old > 0 && old >= len(t.spans)/2 {
 		t.spans = append(make([]span, 0, 2*(len(t.spans)-old)), t.spans[old:]...)
 	}
 }
@@ -136,15 +136,15 @@ func (t *thread) clearIfEnded(before int64) bool {
 
 // waitsForSocket reports whether the span is a sleep that data on a socket can end.
 func (s *span) waitsForSocket() bool {
-	return s.in == tracepoint.InEpoll || s.in == tracepoint.InPoll || s.in == tracepoint.InReceive
+	return s.waitKind == tracepoint.InEpoll || s.waitKind == tracepoint.InPoll || s.waitKind == tracepoint.InReceive
 }
 
 // mayBeIdle reports whether t may be waiting for new work in a span.
 func (t *thread) mayBeIdle(s *span) bool {
-	return (s.waitsForSocket() && s.cause != byNoReply) || (s.in == tracepoint.InFutex && t.handsOff)
+	return (s.waitsForSocket() && s.cause != wokenWithoutReply) || (s.waitKind == tracepoint.InFutex && t.sharesRequests)
 }
 
-func (k *Tracker) thread(e *tracepoint.Event) *thread {
+func (k *Tracker) findOrAddThread(e *tracepoint.Event) *thread {
 	t := k.threads[e.TID]
 	if t == nil || t.exited || e.Kind == tracepoint.Forked {
 		t = &thread{node: k.nodes[e.Group], pid: e.PID, spans: []span{{}}}
@@ -153,43 +153,43 @@ func (k *Tracker) thread(e *tracepoint.Event) *thread {
 	return t
 }
 
-func (k *Tracker) onThread(e *tracepoint.Event) {
-	t := k.thread(e)
+func (k *Tracker) handleThreadEvent(e *tracepoint.Event) {
+	t := k.findOrAddThread(e)
 	if e.Kind == tracepoint.Slept || e.Kind == tracepoint.Preempted || e.Kind == tracepoint.Exited {
 		t.setName(e.Name())
 	}
-	ready := runnable
+	ready := threadRunnable
 	if e.Flags&tracepoint.OverQuota != 0 {
-		ready = throttled
+		ready = threadThrottled
 	}
 	switch e.Kind {
 	case tracepoint.Scheduled:
-		if last := t.lastSpan(); last.state == asleep && t.wokenOnCPU {
-			*last = span{from: last.from, state: runnable}
+		if last := t.lastSpan(); last.state == threadAsleep && t.wokenOnCPU {
+			*last = span{from: last.from, state: threadRunnable}
 		}
 		t.wokenOnCPU = false
-		t.enterState(running, k.now)
+		t.enterState(threadRunning, k.now)
 	case tracepoint.Preempted:
 		t.enterState(ready, k.now)
 	case tracepoint.Slept:
-		k.onSleep(t, e)
+		k.handleSleep(t, e)
 	case tracepoint.Woken:
 		// A thread whose state is unknown has been asleep since tracing was last resumed.
-		if last := t.lastSpan(); last.state == unknown && k.tracing() {
-			t.spans = append(t.spans, span{from: max(last.from, k.lastWindow().from), state: asleep, in: e.In})
+		if last := t.lastSpan(); last.state == threadUnknown && k.isTracing() {
+			t.spans = append(t.spans, span{from: max(last.from, k.lastTracingWindow().from), state: threadAsleep, waitKind: e.In})
 		}
 		was := t.lastSpan().state
-		t.wokenOnCPU = was == running
-		if was == asleep {
-			t.endSleep(k.wakeupOf(t, e))
+		t.wokenOnCPU = was == threadRunning
+		if was == threadAsleep {
+			t.endSleep(k.inferWakeup(t, e))
 		}
-		if was == asleep || was == unknown {
+		if was == threadAsleep || was == threadUnknown {
 			t.enterState(ready, k.now)
 		}
 	case tracepoint.Forked:
 		t.parent = k.threads[e.Other]
 		t.forkTime = k.now
-		t.enterState(runnable, k.now)
+		t.enterState(threadRunnable, k.now)
 	case tracepoint.Exited:
 		t.exited = true
 		k.resetThread(t)
@@ -210,55 +210,55 @@ func (t *thread) setName(name []byte) {
 
 // resetThread marks a thread's state as unknown, because it has exited or its further events will be missed.
 func (k *Tracker) resetThread(t *thread) {
-	t.enterState(unknown, k.now)
-	t.release(k.now)
+	t.enterState(threadUnknown, k.now)
+	t.releaseRequest(k.now)
 	t.lastReadSocket = nil
 	t.pendingCall = nil
 }
 
-func (k *Tracker) onSleep(t *thread, e *tracepoint.Event) {
-	s := span{from: k.now, state: asleep, in: e.In, futex: uint32(e.Arg)}
-	if c := t.pendingCall; c != nil && c.end == 0 && s.waitsForSocket() && s.in != tracepoint.InEpoll {
+func (k *Tracker) handleSleep(t *thread, e *tracepoint.Event) {
+	s := span{from: k.now, state: threadAsleep, waitKind: e.In, futex: uint32(e.Arg)}
+	if c := t.pendingCall; c != nil && c.end == 0 && s.waitsForSocket() && s.waitKind != tracepoint.InEpoll {
 		// The sleep counts as a wait for the call's reply, unless the thread may be an event loop that uses poll.
-		if !t.multiplexes || t.handsOff || c.socket.protocol == tracepoint.OverUDP {
-			s.wakeup = wakeup{cause: byNoReply, socket: c.socket}
+		if !t.isEventLoop || t.sharesRequests || c.socket.protocol == tracepoint.OverUDP {
+			s.wakeup = wakeup{cause: wokenWithoutReply, socket: c.socket}
 		}
 	}
 	t.spans = append(t.spans, s)
-	t.sleeps++
-	t.usesEpoll = t.usesEpoll || s.in == tracepoint.InEpoll
+	t.sleepCount++
+	t.usesEpoll = t.usesEpoll || s.waitKind == tracepoint.InEpoll
 	t.lastReadSocket = nil
-	if r := t.current; r != nil && ((t.multiplexes && t.mayBeIdle(&s)) || (!r.awaitsReply() && s.waitsForSocket())) {
-		t.release(k.now)
+	if r := t.currentRequest; r != nil && ((t.isEventLoop && t.mayBeIdle(&s)) || (!r.awaitsReply() && s.waitsForSocket())) {
+		t.releaseRequest(k.now)
 	}
 }
 
 // inferWakeup returns what woke t, as far as that is known before t reads a socket.
-func (k *Tracker) wakeupOf(t *thread, e *tracepoint.Event) wakeup {
+func (k *Tracker) inferWakeup(t *thread, e *tracepoint.Event) wakeup {
 	waker := k.threads[e.Other]
 	switch {
-	case t.lastSpan().cause == byNoReply:
+	case t.lastSpan().cause == wokenWithoutReply:
 		return t.lastSpan().wakeup
 	case e.Flags&tracepoint.ByTimer != 0:
-		return wakeup{cause: byTimer}
+		return wakeup{cause: wokenByTimer}
 	case e.Data[0] != 0:
-		return wakeup{cause: byThread, waker: &thread{pid: uint32(e.Arg), name: string(e.Name()), spans: []span{{}}}}
-	case waker == nil || t.lastSpan().in == tracepoint.InReceive:
+		return wakeup{cause: wokenByThread, waker: &thread{pid: uint32(e.Arg), name: string(e.Name()), spans: []span{{}}}}
+	case waker == nil || t.lastSpan().waitKind == tracepoint.InReceive:
 		return wakeup{}
 	}
-	r := waker.current
-	serves := (r != nil && r != t.current && !r.socket.stream()) ||
-		(r == nil && !waker.multiplexes && waker.lastServed != nil && waker.lastServed.missedEvents)
+	r := waker.currentRequest
+	serves := (r != nil && r != t.currentRequest && !r.socket.isStream()) ||
+		(r == nil && !waker.isEventLoop && waker.lastServedSocket != nil && waker.lastServedSocket.missedEvents)
 	// A thread that only reads, and that wakes threads which are already working on a request, is relaying
 	// acknowledgements.
-	acknowledges := !waker.hasWritten && waker.handsOff && t.current != nil && t.current.awaitsReply()
-	if s := waker.lastReadSocket; s != nil && (acknowledges || (!serves && (!s.accepted || !waker.multiplexes))) {
-		return wakeup{cause: byRelay, socket: s}
+	acknowledges := !waker.hasWritten && waker.sharesRequests && t.currentRequest != nil && t.currentRequest.awaitsReply()
+	if s := waker.lastReadSocket; s != nil && (acknowledges || (!serves && (!s.accepted || !waker.isEventLoop))) {
+		return wakeup{cause: wokenByRelayedMessage, socket: s}
 	}
 	if serves {
-		return wakeup{cause: byRequest, waker: waker}
+		return wakeup{cause: wokenByOtherRequest, waker: waker}
 	}
-	return wakeup{cause: byThread, waker: waker}
+	return wakeup{cause: wokenByThread, waker: waker}
 }
 
 // endSleep records what ended the current sleep. A wait with a timeout is a series of sleeps, so the last waker is
@@ -266,30 +266,30 @@ func (k *Tracker) wakeupOf(t *thread, e *tracepoint.Event) wakeup {
 func (t *thread) endSleep(by wakeup) {
 	last := t.lastSpan()
 	last.wakeup = by
-	if last.in == tracepoint.InFutex && !t.multiplexes {
-		if by.cause == byRequest {
+	if last.waitKind == tracepoint.InFutex && !t.isEventLoop {
+		if by.cause == wokenByOtherRequest {
 			t.lockFutex = last.futex
-		} else if by.cause == byTimer && t.lockFutex != 0 && sameFutex(t.lockFutex, last.futex) {
-			last.cause = byRequest // the thread may find the lock free after its timeout, and so never have a waker
+		} else if by.cause == wokenByTimer && t.lockFutex != 0 && isSameFutex(t.lockFutex, last.futex) {
+			last.cause = wokenByOtherRequest // the thread may find the lock free after its timeout, and so never have a waker
 		}
 	}
-	if (by.waker == nil && by.cause != byRelay) || (t.multiplexes && last.waitsForSocket()) {
+	if (by.waker == nil && by.cause != wokenByRelayedMessage) || (t.isEventLoop && last.waitsForSocket()) {
 		return
 	}
 	since := t.lastReply // a wait before a reply is not part of a wait after it
-	if t.current != nil {
-		since = t.current.firstRead
+	if t.currentRequest != nil {
+		since = t.currentRequest.firstRead
 	}
 	for i := len(t.spans) - 1; ; {
-		j := t.sleepBefore(i)
+		j := t.lastSleepIndexBefore(i)
 		if j < 0 || t.spans[j].from < since || t.spans[i].from-t.spans[i-1].from > maxRecheckTime {
 			return
 		}
 		s := &t.spans[j]
-		timedOut := s.cause == byTimer || (s.cause == byRequest && s.waker == nil)
-		if timedOut && s.in == last.in && sameFutex(s.futex, last.futex) {
+		timedOut := s.cause == wokenByTimer || (s.cause == wokenByOtherRequest && s.waker == nil)
+		if timedOut && s.waitKind == last.waitKind && isSameFutex(s.futex, last.futex) {
 			s.wakeup = by
-		} else if s.in == last.in || s.in != tracepoint.InFutex {
+		} else if s.waitKind == last.waitKind || s.waitKind != tracepoint.InFutex {
 			// Stop at any other sleep, but skip futex waits, because a deadlock check takes locks of its own.
 			return
 		}
@@ -299,60 +299,60 @@ func (t *thread) endSleep(by wakeup) {
 
 // isSameFutex reports whether two futex addresses are equal or adjacent. glibc's condition variables alternate between
 // two adjacent words.
-func sameFutex(a, b uint32) bool { return a-b+4 <= 8 }
+func isSameFutex(a, b uint32) bool { return a-b+4 <= 8 }
 
 // recordSocketWakeup records that an event on a socket ended the thread's last sleep, if the event came during that
 // sleep.
 func (t *thread) recordSocketWakeup(c wakeCause, s *socket, at int64) {
-	i := t.sleepBefore(len(t.spans))
+	i := t.lastSleepIndexBefore(len(t.spans))
 	if i >= 0 && t.spans[i].waitsForSocket() && t.spans[i].from <= at && at <= t.spanEnd(i) {
 		t.spans[i].wakeup = wakeup{cause: c, socket: s}
 	}
 }
 
-// switchTo makes r the request that t works on. r may be nil.
-func (t *thread) switchTo(r *request, now int64) {
-	if t.current == r {
+// switchToRequest makes r the request that t works on. r may be nil.
+func (t *thread) switchToRequest(r *request, now int64) {
+	if t.currentRequest == r {
 		return
 	}
 	t.leaveRequest(now)
-	if r == nil || r.summed || len(r.holds) >= maxHoldsOrCalls {
+	if r == nil || r.addedToSample || len(r.holds) >= maxHoldsOrCalls {
 		return
 	}
 	if n := len(r.holds); n > 0 && r.holds[n-1].thread != t {
 		other := r.holds[n-1].thread
 		for _, both := range []*thread{t, other} {
-			both.handsOff = true
-			both.multiplexes = true
+			both.sharesRequests = true
+			both.isEventLoop = true
 		}
-		if other.current == r {
+		if other.currentRequest == r {
 			other.leaveRequest(now)
 		}
 	}
-	t.current = r
-	r.holds = append(r.holds, hold{window{now, never}, t})
+	t.currentRequest = r
+	r.holds = append(r.holds, hold{timeRange{now, never}, t})
 }
 
 // leaveRequest ends t's work on its current request, because t has turned to other work. If the request is unanswered,
 // the work is taken to have ended when t first waited for new work.
 func (t *thread) leaveRequest(now int64) {
-	if r := t.current; r != nil && r.awaitsReply() && !r.summed {
+	if r := t.currentRequest; r != nil && r.awaitsReply() && !r.addedToSample {
 		for i := max(t.spanIndexAt(r.holds[len(r.holds)-1].from), 0); i < len(t.spans); i++ {
 			if t.mayBeIdle(&t.spans[i]) {
 				now = t.spans[i].from
-				t.multiplexes = true
+				t.isEventLoop = true
 				break
 			}
 		}
 	}
-	t.release(now)
+	t.releaseRequest(now)
 }
 
 // releaseRequest ends the thread's hold on its current request. A request is the current request of at most one thread,
 // and the request's last hold belongs to that thread.
-func (t *thread) release(at int64) {
-	if r := t.current; r != nil && !r.summed {
+func (t *thread) releaseRequest(at int64) {
+	if r := t.currentRequest; r != nil && !r.addedToSample {
 		r.holds[len(r.holds)-1].to = at
 	}
-	t.current = nil
+	t.currentRequest = nil
 }

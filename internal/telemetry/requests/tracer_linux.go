@@ -29,7 +29,7 @@ const (
 	earlyReadDelay = 15 * time.Millisecond
 	// slowReadsAfter is the time without a pause of tracing after which the load is assumed to fit the kernel's event
 	// budget. One read for each sample is then enough.
-	steadyAfter = time.Second
+	slowReadsAfter = time.Second
 )
 
 // A Tracer reads socket and scheduler events from the kernel and passes them to a [Tracker].
@@ -94,7 +94,7 @@ func (t *Tracer) Run(
 			return err
 		}
 		tick := fastTick
-		if time.Since(t.lastPaused) > steadyAfter {
+		if time.Since(t.lastPaused) > slowReadsAfter {
 			tick = steady.C
 		}
 		select {
@@ -133,10 +133,10 @@ func (t *Tracer) readEvents(last bool) (samples []run.RequestSample, err error) 
 	k := t.tracker
 	now := clock.Raw()
 	t.events.Drain(k.Add)
-	if !k.tracing() {
+	if !k.isTracing() {
 		t.lastPaused = time.Now()
 	}
-	if !k.tracing() && len(k.sockets) > 0 && !t.events.Resting() && k.windowIsShort(now) && !k.hasPendingExchange(now) {
+	if !k.isTracing() && len(k.sockets) > 0 && !t.events.Resting() && k.isTracingWindowShort(now) && !k.hasPendingExchange(now) {
 		if err := t.events.Rest(k.Add); err != nil {
 			return nil, err
 		}

@@ -31,11 +31,11 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func processTree(pid int) []int {
+func listProcessTree(pid int) []int {
 	pids := []int{pid}
 	children, _ := proc.Children(pid)
 	for _, child := range children {
-		pids = append(pids, processTree(child)...)
+		pids = append(pids, listProcessTree(child)...)
 	}
 	return pids
 }
@@ -50,7 +50,7 @@ func server(t *testing.T, name, peer string) (n Node, port string) {
 	must(0, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
 	must(fmt.Fscan(out, &port))
-	return Node{name, func() ([]int, error) { return processTree(cmd.Process.Pid), nil }}, port
+	return Node{name, func() ([]int, error) { return listProcessTree(cmd.Process.Pid), nil }}, port
 }
 
 func startUDPPeer(t *testing.T, answers bool) (port string) {
@@ -99,7 +99,7 @@ func sendRequests(ctx context.Context, c net.Conn) {
 
 // Each server waits in a known way, which must be the longest part of its requests. Time in the run queue depends on
 // the host and is ignored. The connections are opened before the tracer starts.
-func TestExternalTracerFindsEachServersKnownWait(t *testing.T) {
+func TestExternalTracerIdentifiesWhatEachTestServerWaitsFor(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("/usr/bin/python3"), needs.Program("awk"))
 	upstream, tcp := server(t, "upstream sleep", "")
 	udp := startUDPPeer(t, true)
@@ -176,7 +176,7 @@ func TestExternalTracerFindsEachServersKnownWait(t *testing.T) {
 	}
 }
 
-func TestExternalTracingResumesUnderHeavyLoad(t *testing.T) {
+func TestExternalRequestTracingResumesAfterPausingUnderHeavyLoad(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("/usr/bin/python3"))
 	n, port := server(t, "thread nothing", "")
 	tracer, err := Open()

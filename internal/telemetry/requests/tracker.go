@@ -35,9 +35,9 @@ const (
 
 // A Tracker reconstructs the requests of nodes from kernel events. Only one goroutine may use it.
 type Tracker struct {
-	nodes []*node // indexed by the group number in events
-	names map[netip.Addr]string
-	zero  int64
+	nodes           []*node // indexed by the group number in events
+	nodeNamesByAddr map[netip.Addr]string
+	runZero         int64
 
 	threads        map[uint32]*thread
 	removedThreads []*thread // removed threads whose timelines may still be needed
@@ -47,21 +47,21 @@ type Tracker struct {
 	requests []*request // requests that have not been added to a sample yet
 	calls    []*call    // calls that have not been added to a sample yet
 
-	now       int64 // time of the latest event; never decreases
-	lastDrop  int64 // events before this time may be missing
-	lastFlush int64
-	windows   []window // intervals since the last flush in which tracing was on; never empty
-	steps     []step   // a buffer that splitIntoSteps reuses
+	now            int64 // time of the latest event; never decreases
+	lastDrop       int64 // events before this time may be missing
+	lastFlush      int64
+	tracingWindows []timeRange // intervals since the last flush in which tracing was on; never empty
+	steps          []step      // a buffer that splitIntoSteps reuses
 }
 
 // A timeRange is an interval of the raw monotonic clock, in ns.
-type window struct{ from, to int64 }
+type timeRange struct{ from, to int64 }
 
 // NewTracker returns a tracker whose first interval begins at start. names maps each known address to its node's name.
 // Times in samples are relative to zero.
 func NewTracker(nodes []string, names map[netip.Addr]string, zero, start int64) *Tracker {
 	k := &Tracker{
-		names: names, zero: zero, now: start, lastFlush: start, windows: []window{{start, start}},
+		nodeNamesByAddr: names, runZero: zero, now: start, lastFlush: start, tracingWindows: []timeRange{{start, start}},
 		threads: map[uint32]*thread{}, sockets: map[uint64]*socket{}, socketsByAddr: map[connKey]*socket{},
 	}
 	for _, name := range nodes {
@@ -75,13 +75,13 @@ func (k *Tracker) Add(e *tracepoint.Event) {
 	k.now = max(k.now, e.Time)
 	switch {
 	case e.Kind == tracepoint.Resumed:
-		k.pause()
-		k.windows = append(k.windows, window{k.now, never})
+		k.markTracingPaused()
+		k.tracingWindows = append(k.tracingWindows, timeRange{k.now, never})
 	case e.Kind == tracepoint.Paused:
-		k.pause()
+		k.markTracingPaused()
 	case e.Kind == tracepoint.Dropped:
 		k.lastDrop = k.now
-		k.pause()
+		k.markTracingPaused()
 		for _, t := range k.threads {
 			k.resetThread(t)
 		}
@@ -89,32 +89,32 @@ func (k *Tracker) Add(e *tracepoint.Event) {
 			k.resetSocket(s)
 		}
 	case e.Socket != 0:
-		k.onSocket(e)
+		k.handleSocketEvent(e)
 	default:
-		k.onThread(e)
+		k.handleThreadEvent(e)
 	}
 }
 
-func (k *Tracker) lastWindow() *window { return &k.windows[len(k.windows)-1] }
+func (k *Tracker) lastTracingWindow() *timeRange { return &k.tracingWindows[len(k.tracingWindows)-1] }
 
-func (k *Tracker) pause() {
-	w := k.lastWindow()
+func (k *Tracker) markTracingPaused() {
+	w := k.lastTracingWindow()
 	w.to = min(w.to, k.now)
 }
 
-func (k *Tracker) tracing() bool { return k.lastWindow().to == never }
+func (k *Tracker) isTracing() bool { return k.lastTracingWindow().to == never }
 
 // tracedTime returns the time between from and to in which tracing was on.
 func (k *Tracker) tracedTime(from, to int64) (ns int64) {
-	for _, w := range k.windows {
+	for _, w := range k.tracingWindows {
 		ns += max(min(w.to, to)-max(w.from, from), 0)
 	}
 	return ns
 }
 
 // isTracingWindowShort reports whether the latest period of tracing has been so short that the nodes must be very busy.
-func (k *Tracker) windowIsShort(now int64) bool {
-	w := k.lastWindow()
+func (k *Tracker) isTracingWindowShort(now int64) bool {
+	w := k.lastTracingWindow()
 	return min(w.to, now)-w.from < int64(100*time.Millisecond)
 }
 
@@ -122,10 +122,10 @@ func (k *Tracker) windowIsShort(now int64) bool {
 func (k *Tracker) hasPendingExchange(now int64) bool {
 	open := func(x *exchange) bool {
 		unfinished := !x.lost && (x.end == 0 || x.unsent.to == never)
-		return unfinished && x.counted && !x.socket.stream() && now-x.start < timelineRetention
+		return unfinished && x.countsInSamples && !x.socket.isStream() && now-x.start < timelineRetention
 	}
 	for _, s := range k.sockets {
-		unread := !s.closed && s.arrivedTraced && s.unreadSince != 0 && now-s.unreadSince < timelineRetention
+		unread := !s.closed && s.arrivedWhileTracing && s.unreadSince != 0 && now-s.unreadSince < timelineRetention
 		if x := s.latestExchange(); unread || (x != nil && open(x)) {
 			return true
 		}
@@ -137,12 +137,12 @@ func (k *Tracker) hasPendingExchange(now int64) bool {
 // or if its process serves no requests or passes them between threads.
 func (k *Tracker) Holds(tid int) (holds, known bool) {
 	t := k.threads[uint32(tid)]
-	if t == nil || t.lastSpan().state == unknown {
+	if t == nil || t.lastSpan().state == threadUnknown {
 		return false, false
 	}
-	r := t.current
-	holds = r != nil && r.awaitsReply() && !r.socket.stream()
-	return holds, holds || (t.lastServed != nil && !t.handsOff)
+	r := t.currentRequest
+	holds = r != nil && r.awaitsReply() && !r.socket.isStream()
+	return holds, holds || (t.lastServedSocket != nil && !t.sharesRequests)
 }
 
 // Flush returns each node's sample for the interval that ends at end. The caller should first add the events up to
@@ -152,8 +152,8 @@ func (k *Tracker) Flush(end int64) []run.RequestSample {
 	oldest := k.sumRequests(end)
 	for tid, t := range k.threads {
 		k.sumCPU(t, end)
-		t.trim(oldest - timelineRetention)
-		if last := t.lastSpan(); last.state == unknown && last.from <= end &&
+		t.trimSpans(oldest - timelineRetention)
+		if last := t.lastSpan(); last.state == threadUnknown && last.from <= end &&
 			(t.exited || end-last.from > idleRetention) {
 			delete(k.threads, tid)
 			k.removedThreads = append(k.removedThreads, t)
@@ -172,11 +172,11 @@ func (k *Tracker) Flush(end int64) []run.RequestSample {
 	maps.DeleteFunc(k.socketsByAddr, func(_ connKey, s *socket) bool { return s.closed && s.lastUsed <= end })
 	samples := make([]run.RequestSample, len(k.nodes))
 	for i, n := range k.nodes {
-		samples[i] = k.sample(n, end)
+		samples[i] = k.buildSample(n, end)
 		n.intervalSums = newIntervalSums()
 	}
-	for len(k.windows) > 1 && k.windows[0].to <= end {
-		k.windows = k.windows[1:]
+	for len(k.tracingWindows) > 1 && k.tracingWindows[0].to <= end {
+		k.tracingWindows = k.tracingWindows[1:]
 	}
 	k.lastFlush = end
 	return samples

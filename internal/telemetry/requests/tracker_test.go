@@ -38,18 +38,18 @@ func sumServedParts(samples []run.RequestSample) (parts map[string]time.Duration
 
 // An eventScript feeds synthetic events to a Tracker. Sockets below 10 are accepted sockets, and the peer of socket N
 // is 10.0.0.N:80.
-type script struct {
+type eventScript struct {
 	*Tracker
-	time    int64
-	arrived map[uint64]int64
+	time         int64
+	arrivalTimes map[uint64]int64
 }
 
-func newScript() *script {
-	s := &script{NewTracker([]string{"n1"}, nil, 0, 1), 1, map[uint64]int64{}}
+func newEventScript() *eventScript {
+	s := &eventScript{NewTracker([]string{"n1"}, nil, 0, 1), 1, map[uint64]int64{}}
 	return s.addEvent(tp.Event{Kind: tp.Resumed})
 }
 
-func (s *script) addEvent(e tp.Event) *script {
+func (s *eventScript) addEvent(e tp.Event) *eventScript {
 	e.Time = s.time
 	if e.Socket != 0 {
 		remote := netip.AddrFrom4([4]byte{10, 0, 0, byte(e.Socket)}).As16()
@@ -64,38 +64,38 @@ func (s *script) addEvent(e tp.Event) *script {
 	return s
 }
 
-func (s *script) advanceMS(n time.Duration) *script {
+func (s *eventScript) advanceMS(n time.Duration) *eventScript {
 	s.time += int64(n * ms)
 	return s
 }
 
-func (s *script) arrive(socket uint64) *script {
-	s.arrived[socket] = s.time
+func (s *eventScript) arrive(socket uint64) *eventScript {
+	s.arrivalTimes[socket] = s.time
 	return s.addEvent(tp.Event{Kind: tp.Arrived, Socket: socket})
 }
 
-func (s *script) read(tid uint32, socket uint64) *script {
-	return s.addEvent(tp.Event{Kind: tp.Received, TID: tid, Socket: socket, Arg: s.arrived[socket]})
+func (s *eventScript) read(tid uint32, socket uint64) *eventScript {
+	return s.addEvent(tp.Event{Kind: tp.Received, TID: tid, Socket: socket, Arg: s.arrivalTimes[socket]})
 }
 
 // receive makes data arrive on a socket and wakes a thread, which reads the data.
-func (s *script) receive(tid uint32, socket uint64) *script {
+func (s *eventScript) receive(tid uint32, socket uint64) *eventScript {
 	return s.arrive(socket).wake(tid, 0).read(tid, socket)
 }
 
-func (s *script) write(tid uint32, socket uint64) *script {
+func (s *eventScript) write(tid uint32, socket uint64) *eventScript {
 	return s.addEvent(tp.Event{Kind: tp.Wrote, TID: tid, Socket: socket})
 }
 
-func (s *script) sleep(tid uint32, in tp.Wait) *script {
+func (s *eventScript) sleep(tid uint32, in tp.Wait) *eventScript {
 	return s.addEvent(tp.Event{Kind: tp.Slept, TID: tid, In: in})
 }
 
-func (s *script) wake(tid, by uint32) *script {
+func (s *eventScript) wake(tid, by uint32) *eventScript {
 	return s.addEvent(tp.Event{Kind: tp.Woken, TID: tid, Other: by}).addEvent(tp.Event{Kind: tp.Scheduled, TID: tid})
 }
 
-func (s *script) timeout(tid uint32) *script {
+func (s *eventScript) wakeByTimer(tid uint32) *eventScript {
 	return s.addEvent(tp.Event{Kind: tp.Woken, TID: tid, Flags: tp.ByTimer}).addEvent(tp.Event{Kind: tp.Scheduled, TID: tid})
 }
 
@@ -103,81 +103,81 @@ func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 	type parts = map[string]time.Duration
 	for _, tt := range []struct {
 		name string
-		play func(*script)
+		play func(*eventScript)
 		want parts
 	}{
-		{"a request lies unread behind an expensive one", func(s *script) {
+		{"a request lies unread behind an expensive one", func(s *eventScript) {
 			s.receive(1, 1).advanceMS(10).arrive(2).advanceMS(30).write(1, 1).read(1, 2).write(1, 2)
 		}, parts{"cpu": 40 * ms, "unread cpu": 30 * ms}},
-		{"one fsync serves a batch", func(s *script) {
+		{"one fsync serves a batch", func(s *eventScript) {
 			s.receive(1, 1).receive(1, 2).sleep(1, tp.InSync).advanceMS(8).wake(1, 0).write(1, 1).write(1, 2)
 		}, parts{"disk sync": 8 * ms, "queued disk sync": 8 * ms}},
-		{"the holder of a lock waits for its client", func(s *script) {
+		{"the holder of a lock waits for its client", func(s *eventScript) {
 			s.receive(1, 1).write(1, 1).sleep(1, tp.InEpoll)
 			s.receive(2, 2).sleep(2, tp.InEpoll).advanceMS(50).receive(1, 1).wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"blocked request blocked client 10.0.0.1": 50 * ms}},
-		{"a wait with a timeout belongs to its last waker", func(s *script) {
-			s.receive(1, 1).receive(2, 2).sleep(2, tp.InFutex).advanceMS(5).timeout(2).sleep(2, tp.InFutex).advanceMS(1)
+		{"a wait with a timeout belongs to its last waker", func(s *eventScript) {
+			s.receive(1, 1).receive(2, 2).sleep(2, tp.InFutex).advanceMS(5).wakeByTimer(2).sleep(2, tp.InFutex).advanceMS(1)
 			s.wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"cpu": 6 * ms, "blocked request cpu": 6 * ms}},
-		{"the holder of a lock sleeps, and then its local client wakes it", func(s *script) {
+		{"the holder of a lock sleeps, and then its local client wakes it", func(s *eventScript) {
 			s.receive(1, 1).sleep(1, tp.InEpoll).receive(2, 2).sleep(2, tp.InEpoll).advanceMS(50)
-			s.timeout(1).write(1, 1).sleep(1, tp.InEpoll)
+			s.wakeByTimer(1).write(1, 1).sleep(1, tp.InEpoll)
 			s.receive(3, 11).arrive(1).wake(1, 3).read(1, 1).wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"blocked timer": 50 * ms, "blocked request blocked timer": 50 * ms}},
-		{"a client gives up before the upstream answers", func(s *script) {
+		{"a client gives up before the upstream answers", func(s *eventScript) {
 			s.receive(1, 1).write(1, 11).sleep(1,
 				tp.InEpoll).advanceMS(100).addEvent(tp.Event{Kind: tp.Closed, Socket: 1})
 			s.advanceMS(50).receive(1, 11)
 		}, parts{"peer 10.0.0.11:80": 100 * ms}},
-		{"a proxy waits for two upstreams", func(s *script) {
+		{"a proxy waits for two upstreams", func(s *eventScript) {
 			s.receive(1, 1).write(1, 11).sleep(1, tp.InEpoll).advanceMS(5).receive(1, 2).write(1, 12).sleep(1,
 				tp.InEpoll).advanceMS(2)
 			s.receive(1, 12).write(1, 2).sleep(1, tp.InEpoll).advanceMS(73).receive(1, 11).write(1, 1)
 		}, parts{"peer 10.0.0.11:80": 80 * ms, "peer 10.0.0.12:80": 2 * ms}},
-		{"an event loop serves others until a timer expires", func(s *script) {
+		{"an event loop serves others until a timer expires", func(s *eventScript) {
 			s.receive(1, 1).sleep(1, tp.InEpoll).advanceMS(10).receive(1, 2).write(1, 2)
 			s.addEvent(tp.Event{Kind: tp.Preempted, TID: 1}).advanceMS(5).addEvent(tp.Event{Kind: tp.Scheduled, TID: 1})
-			s.sleep(1, tp.InEpoll).advanceMS(5).timeout(1).write(1, 1)
+			s.sleep(1, tp.InEpoll).advanceMS(5).wakeByTimer(1).write(1, 1)
 		}, parts{"queued blocked timer": 20 * ms}},
-		{"a pool has one connection", func(s *script) {
+		{"a pool has one connection", func(s *eventScript) {
 			s.receive(1, 1).write(1, 11).receive(1, 2).sleep(1, tp.InEpoll).advanceMS(10).receive(1, 11).write(1, 1)
 			s.write(1, 11).sleep(1, tp.InEpoll).advanceMS(10).receive(1, 11).write(1, 2)
 		}, parts{"peer 10.0.0.11:80": 20 * ms, "queued peer 10.0.0.11:80": 10 * ms}},
-		{"a message to a logger is no wait", func(s *script) {
-			s.receive(1, 1).write(1, 11).sleep(1, tp.InFutex).advanceMS(10).timeout(1).write(1, 1)
+		{"a message to a logger is no wait", func(s *eventScript) {
+			s.receive(1, 1).write(1, 11).sleep(1, tp.InFutex).advanceMS(10).wakeByTimer(1).write(1, 1)
 		}, parts{"blocked timer": 10 * ms}},
-		{"a message without a reply is no request", func(s *script) {
+		{"a message without a reply is no request", func(s *eventScript) {
 			s.receive(1, 1).sleep(1, tp.InReceive).advanceMS(500).receive(1, 1).advanceMS(2).write(1, 1)
 		}, parts{"cpu": 2 * ms}},
-		{"a standby releases a commit", func(s *script) {
+		{"a standby releases a commit", func(s *eventScript) {
 			for range 6 {
 				s.receive(2, 2).sleep(2, tp.InEpoll).advanceMS(2)
 			}
 			s.receive(1, 1).wake(2, 1).sleep(1, tp.InEpoll).write(2, 2).sleep(2, tp.InEpoll).advanceMS(20)
 			s.receive(2, 2).wake(1, 2).write(1, 1)
 		}, parts{"peer relayed 10.0.0.2": 20 * ms}},
-		{"only requests from before a pause count", func(s *script) {
+		{"only requests from before a pause count", func(s *eventScript) {
 			s.receive(1, 1).sleep(1, tp.InSleep).addEvent(tp.Event{Kind: tp.Paused}).advanceMS(1).receive(2,
 				2).advanceMS(9)
-			s.write(2, 2).timeout(1).write(1, 1)
+			s.write(2, 2).wakeByTimer(1).write(1, 1)
 		}, parts{"blocked timer": 10 * ms}},
-		{"a stall that began in a pause counts from its end", func(s *script) {
+		{"a stall that began in a pause counts from its end", func(s *eventScript) {
 			for range 3 {
 				s.receive(1, 1).write(1, 1)
 			}
 			s.addEvent(tp.Event{Kind: tp.Dropped}).advanceMS(200).addEvent(tp.Event{Kind: tp.Resumed}).advanceMS(3000)
 			s.addEvent(tp.Event{Kind: tp.Woken, TID: 1, In: tp.InSync}).write(1, 1)
 		}, parts{"disk sync": 3000 * ms}},
-		{"time after a cut is unattributed", func(s *script) {
+		{"time after a cut is unattributed", func(s *eventScript) {
 			s.receive(1, 1).advanceMS(3).addEvent(tp.Event{Kind: tp.ThreadCut, TID: 1}).advanceMS(7).write(1, 1)
 		}, parts{"cpu": 3 * ms, "unattributed": 7 * ms}},
-		{"dropped events void a request", func(s *script) {
+		{"dropped events void a request", func(s *eventScript) {
 			s.receive(1, 1).advanceMS(3).addEvent(tp.Event{Kind: tp.Dropped}).advanceMS(7).write(1, 1)
 		}, parts{}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScript()
+			s := newEventScript()
 			tt.play(s)
 			if got, _ := sumServedParts(s.Flush(s.advanceMS(6000).time)); !maps.Equal(got, tt.want) {
 				t.Errorf("got %v, want %v", got, tt.want)
@@ -187,7 +187,7 @@ func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 }
 
 func TestUnfinishedRequestIsReportedInEachInterval(t *testing.T) {
-	s := newScript().receive(1, 1).sleep(1, tp.InSync)
+	s := newEventScript().receive(1, 1).sleep(1, tp.InSync)
 	for range 3 {
 		open := s.Flush(s.advanceMS(250).time)[0].Open
 		if len(open) != 1 || open[0].NS != int64(250*ms) || waitLabel(open[0].Parts[0].RequestWait) != "disk sync" {
@@ -208,7 +208,7 @@ func FuzzTracker(f *testing.F) {
 		f.Add(input)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s := newScript()
+		s := newEventScript()
 		var samples []run.RequestSample
 		for ; len(b) >= 5; b = b[5:] {
 			e := tp.Event{
