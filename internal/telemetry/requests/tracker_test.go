@@ -106,17 +106,17 @@ func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 		play func(*eventScript)
 		want parts
 	}{
-		{"a request lies unread behind an expensive one", func(s *eventScript) {
+		{"a request stays unread while another request uses the CPU", func(s *eventScript) {
 			s.receive(1, 1).advanceMS(10).arrive(2).advanceMS(30).write(1, 1).read(1, 2).write(1, 2)
 		}, parts{"cpu": 40 * ms, "unread cpu": 30 * ms}},
 		{"one fsync serves a batch", func(s *eventScript) {
 			s.receive(1, 1).receive(1, 2).sleep(1, tp.InSync).advanceMS(8).wake(1, 0).write(1, 1).write(1, 2)
 		}, parts{"disk sync": 8 * ms, "queued disk sync": 8 * ms}},
-		{"the holder of a lock waits for its client", func(s *eventScript) {
+		{"the lock holder waits for its own client", func(s *eventScript) {
 			s.receive(1, 1).write(1, 1).sleep(1, tp.InEpoll)
 			s.receive(2, 2).sleep(2, tp.InEpoll).advanceMS(50).receive(1, 1).wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"blocked request blocked client 10.0.0.1": 50 * ms}},
-		{"a wait with a timeout belongs to its last waker", func(s *eventScript) {
+		{"a wait retried after a timeout is attributed to its last waker", func(s *eventScript) {
 			s.receive(1, 1).receive(2, 2).sleep(2, tp.InFutex).advanceMS(5).wakeByTimer(2).sleep(2, tp.InFutex).advanceMS(1)
 			s.wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"cpu": 6 * ms, "blocked request cpu": 6 * ms}},
@@ -140,39 +140,39 @@ func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 			s.addEvent(tp.Event{Kind: tp.Preempted, TID: 1}).advanceMS(5).addEvent(tp.Event{Kind: tp.Scheduled, TID: 1})
 			s.sleep(1, tp.InEpoll).advanceMS(5).wakeByTimer(1).write(1, 1)
 		}, parts{"queued blocked timer": 20 * ms}},
-		{"a pool has one connection", func(s *eventScript) {
+		{"requests queue for a single upstream connection", func(s *eventScript) {
 			s.receive(1, 1).write(1, 11).receive(1, 2).sleep(1, tp.InEpoll).advanceMS(10).receive(1, 11).write(1, 1)
 			s.write(1, 11).sleep(1, tp.InEpoll).advanceMS(10).receive(1, 11).write(1, 2)
 		}, parts{"peer 10.0.0.11:80": 20 * ms, "queued peer 10.0.0.11:80": 10 * ms}},
-		{"a message to a logger is no wait", func(s *eventScript) {
+		{"an unanswered message to a logger does not count as a wait", func(s *eventScript) {
 			s.receive(1, 1).write(1, 11).sleep(1, tp.InFutex).advanceMS(10).wakeByTimer(1).write(1, 1)
 		}, parts{"blocked timer": 10 * ms}},
-		{"a message without a reply is no request", func(s *eventScript) {
+		{"a message without a reply does not count as a request", func(s *eventScript) {
 			s.receive(1, 1).sleep(1, tp.InReceive).advanceMS(500).receive(1, 1).advanceMS(2).write(1, 1)
 		}, parts{"cpu": 2 * ms}},
-		{"a standby releases a commit", func(s *eventScript) {
+		{"a commit waits for a standby's acknowledgement", func(s *eventScript) {
 			for range 6 {
 				s.receive(2, 2).sleep(2, tp.InEpoll).advanceMS(2)
 			}
 			s.receive(1, 1).wake(2, 1).sleep(1, tp.InEpoll).write(2, 2).sleep(2, tp.InEpoll).advanceMS(20)
 			s.receive(2, 2).wake(1, 2).write(1, 1)
 		}, parts{"peer relayed 10.0.0.2": 20 * ms}},
-		{"only requests from before a pause count", func(s *eventScript) {
+		{"requests that begin while tracing is paused are not counted", func(s *eventScript) {
 			s.receive(1, 1).sleep(1, tp.InSleep).addEvent(tp.Event{Kind: tp.Paused}).advanceMS(1).receive(2,
 				2).advanceMS(9)
 			s.write(2, 2).wakeByTimer(1).write(1, 1)
 		}, parts{"blocked timer": 10 * ms}},
-		{"a stall that began in a pause counts from its end", func(s *eventScript) {
+		{"a stall that began while tracing was paused counts from the resume", func(s *eventScript) {
 			for range 3 {
 				s.receive(1, 1).write(1, 1)
 			}
 			s.addEvent(tp.Event{Kind: tp.Dropped}).advanceMS(200).addEvent(tp.Event{Kind: tp.Resumed}).advanceMS(3000)
 			s.addEvent(tp.Event{Kind: tp.Woken, TID: 1, In: tp.InSync}).write(1, 1)
 		}, parts{"disk sync": 3000 * ms}},
-		{"time after a cut is unattributed", func(s *eventScript) {
+		{"time after a thread stops being traced is unattributed", func(s *eventScript) {
 			s.receive(1, 1).advanceMS(3).addEvent(tp.Event{Kind: tp.ThreadCut, TID: 1}).advanceMS(7).write(1, 1)
 		}, parts{"cpu": 3 * ms, "unattributed": 7 * ms}},
-		{"dropped events void a request", func(s *eventScript) {
+		{"a request is discarded if events were dropped", func(s *eventScript) {
 			s.receive(1, 1).advanceMS(3).addEvent(tp.Event{Kind: tp.Dropped}).advanceMS(7).write(1, 1)
 		}, parts{}},
 	} {
