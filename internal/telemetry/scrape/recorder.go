@@ -25,9 +25,9 @@ type Recorder struct {
 
 	Dropped int // number of series in the latest scrape that exceeded the limits
 
-	admitted   map[string]bool
-	lastValues map[string]float64 // values of the latest scrape; nil before the first full sample
-	lastText   []byte             // the response text that lastValues was parsed from
+	acceptedSeries map[string]bool
+	lastValues     map[string]float64 // values of the latest scrape; nil before the first full sample
+	lastText       []byte             // the response text that lastValues was parsed from
 }
 
 // Sample returns the values to record for one scrape, whose response is text in the Prometheus text format.
@@ -56,7 +56,7 @@ func (r *Recorder) parseChangedLines(text []byte) (sample map[string]float64, ok
 		if bytes.Equal(line, was) {
 			continue
 		}
-		if !bytes.Equal(seriesOf(line), seriesOf(was)) {
+		if !bytes.Equal(seriesNameOf(line), seriesNameOf(was)) {
 			return nil, false
 		}
 		changed = append(changed, line...)
@@ -79,12 +79,12 @@ func (r *Recorder) parseChangedLines(text []byte) (sample map[string]float64, ok
 }
 
 // seriesNameOf returns the start of a line up to the end of its metric name and labels.
-func seriesOf(line []byte) []byte {
+func seriesNameOf(line []byte) []byte {
 	line = bytes.TrimSpace(line)
 	if end := bytes.LastIndexByte(line, '}'); end >= 0 {
 		return line[:end]
 	}
-	return metricOf(line)
+	return metricNameOf(line)
 }
 
 // parse returns the values of the metrics that r records, and the number of their lines.
@@ -116,7 +116,7 @@ func (r *Recorder) parseAll(text []byte) (map[string]float64, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.admit(now); err != nil {
+	if err := r.enforceSeriesLimits(now); err != nil {
 		return nil, err
 	}
 	sample := map[string]float64{run.ScrapeUp: 1}
@@ -143,13 +143,13 @@ func (r *Recorder) Series() int { return len(r.lastValues) }
 
 // enforceSeriesLimits deletes from now the series that exceed the limits. It accepts or rejects new series by whole
 // metric families, starting with the smallest family.
-func (r *Recorder) admit(now map[string]float64) error {
-	if r.admitted == nil {
-		r.admitted = map[string]bool{}
+func (r *Recorder) enforceSeriesLimits(now map[string]float64) error {
+	if r.acceptedSeries == nil {
+		r.acceptedSeries = map[string]bool{}
 	}
 	added := map[string][]string{}
 	for name := range now {
-		if !r.admitted[name] {
+		if !r.acceptedSeries[name] {
 			metric, _, _ := strings.Cut(name, "{")
 			added[metricFamily(metric)] = append(added[metricFamily(metric)], name)
 		}
@@ -162,7 +162,7 @@ func (r *Recorder) admit(now map[string]float64) error {
 		if required {
 			limit *= 2
 		}
-		fits := len(r.admitted)+len(added[f]) <= limit &&
+		fits := len(r.acceptedSeries)+len(added[f]) <= limit &&
 			!slices.ContainsFunc(added[f], func(name string) bool { return len(name) > maxNameBytes })
 		if required && !fits {
 			return fmt.Errorf("%s exceeds the limit of %d series, or of %d bytes for a name with its labels",
@@ -170,7 +170,7 @@ func (r *Recorder) admit(now map[string]float64) error {
 		}
 		for _, name := range added[f] {
 			if fits {
-				r.admitted[name] = true
+				r.acceptedSeries[name] = true
 			} else {
 				delete(now, name)
 				r.Dropped++

@@ -82,7 +82,7 @@ func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, erro
 	var samples []byte
 	for line := range bytes.Lines(text) {
 		line = bytes.TrimSpace(line)
-		if len(line) > 0 && line[0] != '#' && keep(metricOf(line)) {
+		if len(line) > 0 && line[0] != '#' && keep(metricNameOf(line)) {
 			samples = append(samples, line...)
 		}
 		samples = append(samples, '\n')
@@ -112,7 +112,7 @@ func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, erro
 // UTF-8.
 func escapeName(name string) string { return model.EscapeName(name, model.UnderscoreEscaping) }
 
-func metricOf(line []byte) []byte {
+func metricNameOf(line []byte) []byte {
 	for i, c := range line {
 		if c == '{' || c == ' ' || c == '\t' {
 			return line[:i]

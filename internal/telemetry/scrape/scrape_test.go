@@ -19,7 +19,7 @@ import (
 
 type values = map[string]float64
 
-const exposition = `# HELP jobs_total Jobs.
+const sampleResponse = `# HELP jobs_total Jobs.
 # TYPE jobs_total counter
 jobs_total{queue="a\"b",code="200"} 7 1700000000000
 # TYPE wait_seconds histogram
@@ -33,7 +33,7 @@ gc_seconds{quantile="0.99"} NaN
 up 0
 # EOF`
 
-func TestFirstSampleHasAllKeptSeries(t *testing.T) {
+func TestFirstScrapeRecordsAllSelectedSeries(t *testing.T) {
 	histogram := values{
 		`wait_seconds_bucket{le="0.5"}`: 1, `wait_seconds_bucket{le="+Inf"}`: 2,
 		"wait_seconds_sum": 1.25, "wait_seconds_count": 2,
@@ -47,7 +47,7 @@ func TestFirstSampleHasAllKeptSeries(t *testing.T) {
 		{Recorder{Keep: []string{"x"}, Required: []string{"gc_seconds"}}, values{`gc_seconds{quantile="0.5"}`: 0.001}},
 	} {
 		tt.want[run.ScrapeUp], tt.want[run.ScrapeFull] = 1, 1
-		got, err := tt.recorder.Sample([]byte(exposition))
+		got, err := tt.recorder.Sample([]byte(sampleResponse))
 		if diff := cmp.Diff(tt.want, got); err != nil || diff != "" {
 			t.Errorf("keep %v: %v\n%s", tt.recorder.Keep, err, diff)
 		}
@@ -79,7 +79,7 @@ func TestUnchangedSeriesAreOmittedAndFilledInOnRead(t *testing.T) {
 	}
 }
 
-func TestSeriesAreBounded(t *testing.T) {
+func TestMetricsBeyondSeriesLimitAreDroppedUnlessRequired(t *testing.T) {
 	text := func(n int) (b []byte) {
 		for i := range n {
 			b = fmt.Appendf(b, "big{id=\"%d\"} 1\n", i)
@@ -99,7 +99,7 @@ func TestSeriesAreBounded(t *testing.T) {
 	}
 }
 
-func TestFailedScrapesNameTheCause(t *testing.T) {
+func TestFailedScrapeReportsHTTPStatusOrParseErrorLine(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/" {
 			w.WriteHeader(http.StatusNotFound)
@@ -124,7 +124,7 @@ func TestFailedScrapesNameTheCause(t *testing.T) {
 
 // FuzzParse checks that readers can split each name into the metric and the labels that it was made of.
 func FuzzParse(f *testing.F) {
-	f.Add(exposition)
+	f.Add(sampleResponse)
 	f.Add("a{b=\"},\\n\",} 1")
 	f.Fuzz(func(t *testing.T, text string) {
 		got, _ := Parse([]byte(text), func([]byte) bool { return true })
