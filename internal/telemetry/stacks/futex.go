@@ -23,7 +23,7 @@ func isFutexWait(fn string) bool { return strings.HasPrefix(strings.TrimLeft(fn,
 // A mutex waits while its futex word has the value for "contended": 2, or in musl the highest bit plus an owner. musl's
 // condition variables also wait on 2, but on a word in the waiter's own stack frame. Rust's mutexes and glibc's
 // read-write locks use the same operation as condition variables, but without a timeout.
-func futexPurpose(call string) string {
+func classifyFutexWait(call string) string {
 	const (
 		opWait, opLockPI, opWaitBitset, opLockPI2 = 0, 6, 9, 13
 		flags                                     = 128 | 256 // FUTEX_PRIVATE_FLAG and FUTEX_CLOCK_REALTIME

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestFutexPurposeDistinguishesLocksFromIdleWaits(t *testing.T) {
+func TestFutexArgumentsDistinguishLockWaitsFromIdleWaits(t *testing.T) {
 	const rest = " 0x0 0xffffffff 0x7ffd3c1e8a10 0x7f52a1ea4f16\n"
 	for _, tt := range []struct{ name, call, want string }{
 		{"glibc's mutex", "202 0x55d0c8a3e0c0 0x80 0x2 0x0" + rest, run.StackLock},
@@ -21,12 +21,12 @@ func TestFutexPurposeDistinguishesLocksFromIdleWaits(t *testing.T) {
 		{"a JVM's safepoint", "202 0x55d0c8a3e0c0 0x80 0x2f 0x0" + rest, run.StackIdle},
 		{"an idle thread of Go", "202 0xc000080148 0x80 0x0 0x0" + rest, run.StackIdle},
 	} {
-		if got := run.StackKind("[libc.so.6];do_futex;futex_wait"+futexPurpose(tt.call), false); got != tt.want {
+		if got := run.StackKind("[libc.so.6];do_futex;futex_wait"+classifyFutexWait(tt.call), false); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
 		}
 	}
 	for _, call := range []string{"running\n", "-1 0x7ffd3c1e8a10 0x7f52a1ea4f16\n", "202 a b c d e"} {
-		if got := futexPurpose(call); got != "" {
+		if got := classifyFutexWait(call); got != "" {
 			t.Errorf("futexPurpose(%q) = %q, want none", call, got)
 		}
 	}

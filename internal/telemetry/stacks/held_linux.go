@@ -11,17 +11,17 @@ const maxUnwinds = 16
 
 // unwindRequestWait returns the wait of a thread that is serving a request and sleeps in the kernel function fn. It
 // unwinds the thread's user stack.
-func (s *Sampler) requestWait(p *process, t *polledThread, fn string) wait {
-	site := sleepSite{p.node, fn}
-	if w, ok := s.unwound[site]; ok && s.unwinds >= maxUnwinds {
+func (s *Sampler) unwindRequestWait(p *process, t *polledThread, fn string) wait {
+	site := sleepSite{p.nodeIndex, fn}
+	if w, ok := s.unwoundWaits[site]; ok && s.unwindCount >= maxUnwinds {
 		return w
 	}
-	s.unwinds++
+	s.unwindCount++
 	read := func(path string) string {
-		b, _ := s.files[p.node].Read(path) // empty if the thread has ended
+		b, _ := s.files[p.nodeIndex].Read(path) // empty if the thread has ended
 		return string(b)
 	}
-	w := wait{kernel: fn, holdsRequest: true}
+	w := wait{kernelFrames: fn, servingRequest: true}
 	call := read(t.syscall)
 	words := strings.Fields(call) // the last two words are the stack pointer and the program counter
 	if len(words) < 3 {
@@ -30,18 +30,18 @@ func (s *Sampler) requestWait(p *process, t *polledThread, fn string) wait {
 	sp, _ := strconv.ParseUint(words[len(words)-2], 0, 64)
 	pc, _ := strconv.ParseUint(words[len(words)-1], 0, 64)
 	user := p.symbols.Unwind(sp, pc, 2*maxStackDepth)
-	kernel := kernelStack(read(t.stack))
+	kernel := parseKernelStack(read(t.stack))
 	if kernel == "" || read(t.syscall) != call {
 		return w
 	}
-	w.kernel = kernel
+	w.kernelFrames = kernel
 	if len(user) > 2 { // with fewer frames, the stacks that the kernel sampled are more informative
-		w.user = joinFrames(user)
+		w.userFrames = joinFrames(user)
 	}
 	if isFutexWait(fn) && !p.isGo {
-		w.purpose = futexPurpose(call)
+		w.futexMarker = classifyFutexWait(call)
 	}
-	s.unwound[site] = w
+	s.unwoundWaits[site] = w
 	return w
 }
 

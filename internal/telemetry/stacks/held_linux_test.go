@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSleepCountsAsIdleOnlyWithoutARequest(t *testing.T) {
+func TestSleepingThreadIsIdleOnlyIfNotServingRequest(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("sleep"))
 	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
 	defer stop()

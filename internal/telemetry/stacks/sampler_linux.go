@@ -34,7 +34,7 @@ const (
 	ringBufferSize = 256 << 10
 	pollInterval   = 200 * time.Millisecond // time between polls of what the threads wait for
 	// pollOffset shifts the polls away from the times at which the nodes' threads answer telemetry queries.
-	pollPhase         = pollInterval / 2
+	pollOffset        = pollInterval / 2
 	processListStride = 2 // the processes are listed once in this many polls
 	// threadListStride is the number of process listings between two listings of a process's threads. In between, perf
 	// records reveal the threads that are active.
@@ -59,21 +59,21 @@ type Sampler struct {
 	finder            *symbols.Finder
 	seed              maphash.Seed
 	procs             map[int]*process
-	leafSufficesCache map[string]bool // cached results of [isLeafFunctionEnough], by kernel function
+	leafIsEnoughCache map[string]bool // cached results of [isLeafFunctionEnough], by kernel function
 	files             []*proc.Reader  // one reader for each node
-	polls             int
+	pollCount         int
 	lastPoll          int64 // time of the last poll
 	lastEmit          int64 // end time of the last emitted sample
-	lost              uint64
+	lostRecords       uint64
 
-	unwinds int // number of stacks unwound in the current poll
-	unwound map[sleepSite]wait
+	unwindCount  int // number of stacks unwound in the current poll
+	unwoundWaits map[sleepSite]wait
 }
 
 // A process holds the stacks and threads of one of a node's processes.
 type process struct {
-	node        int
-	gone        bool
+	nodeIndex   int
+	exited      bool
 	isGo        bool // whether the process is a Go program, whose stacks show what each futex is for
 	timesListed int  // number of listings that included the process
 	symbols     *symbols.Process
@@ -116,14 +116,14 @@ func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) 
 	}
 	return &Sampler{
 		perf: p, clock: c, nodes: nodes, finder: names, seed: maphash.MakeSeed(),
-		procs: map[int]*process{}, leafSufficesCache: map[string]bool{}, files: files, lastEmit: now, lastPoll: now,
-		Holds: func(int) (bool, bool) { return false, false }, unwound: map[sleepSite]wait{},
+		procs: map[int]*process{}, leafIsEnoughCache: map[string]bool{}, files: files, lastEmit: now, lastPoll: now,
+		Holds: func(int) (bool, bool) { return false, false }, unwoundWaits: map[sleepSite]wait{},
 	}, nil
 }
 
 // Run emits one sample per node and second until ctx ends.
 func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) error {
-	tick := beat.New(pollInterval, pollPhase)
+	tick := beat.New(pollInterval, pollOffset)
 	defer tick.Stop()
 	cost.Stacks.Do(s.listProcesses)
 	for {
@@ -134,7 +134,7 @@ func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) err
 		case <-tick.C:
 		}
 		var err error
-		cost.Stacks.Do(func() { err = s.round(done, emit) })
+		cost.Stacks.Do(func() { err = s.poll(done, emit) })
 		if err != nil || done {
 			return err
 		}
@@ -142,23 +142,23 @@ func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) err
 }
 
 // poll reads the kernel's records and the threads' states, and emits samples if they are due.
-func (s *Sampler) round(last bool, emit func(run.StackSample) error) (err error) {
+func (s *Sampler) poll(last bool, emit func(run.StackSample) error) (err error) {
 	s.readRecords()
 	now := clock.Raw()
-	s.polls++
+	s.pollCount++
 	s.pollThreads(now - s.lastPoll)
 	s.lastPoll = now
 	if last || now-s.lastEmit >= int64(emitInterval-pollInterval/2) {
 		err = s.emitSamples(now, emit)
 	}
-	if s.polls%processListStride == 0 {
+	if s.pollCount%processListStride == 0 {
 		s.listProcesses()
 	}
 	return err
 }
 
 // Lost returns the number of records that did not fit into the kernel's buffers.
-func (s *Sampler) Lost() uint64 { return s.lost }
+func (s *Sampler) Lost() uint64 { return s.lostRecords }
 
 // Close ends the recording.
 func (s *Sampler) Close() error {
@@ -172,7 +172,7 @@ func (s *Sampler) Close() error {
 func (s *Sampler) readRecords() {
 	s.perf.Read(func(r perf.Record) {
 		if r.Kind == perf.Lost {
-			s.lost += r.N
+			s.lostRecords += r.N
 			return
 		}
 		p := s.procs[r.PID]
@@ -191,7 +191,7 @@ func (s *Sampler) readRecords() {
 			if t := p.threads[r.TID]; t != nil {
 				t.idlePolls = 0
 			}
-		} else if t := p.threadFor(r.PID, r.TID); t != nil {
+		} else if t := p.findOrAddThread(r.PID, r.TID); t != nil {
 			t.addRecentStack(st)
 			t.idlePolls = 0
 			st.offCPURecords++
@@ -203,7 +203,7 @@ func (s *Sampler) readRecords() {
 // listProcesses finds the nodes' processes and threads.
 func (s *Sampler) listProcesses() {
 	for _, p := range s.procs {
-		p.gone = true
+		p.exited = true
 	}
 	for i, n := range s.nodes {
 		pids, _ := n.Pids() // a node that is down has no processes
@@ -211,27 +211,27 @@ func (s *Sampler) listProcesses() {
 			p := s.procs[pid]
 			if p == nil {
 				p = &process{
-					node: i, symbols: s.finder.Process(pid), stacks: map[uint64]*stack{},
+					nodeIndex: i, symbols: s.finder.Process(pid), stacks: map[uint64]*stack{},
 					threads: map[int]*polledThread{},
 				}
 				s.procs[pid] = p
 			}
-			p.gone = false
+			p.exited = false
 			p.timesListed++
 			if p.timesListed%threadListStride != 1 {
 				continue
 			}
 			tids, _ := proc.Threads(pid)
 			for _, tid := range tids {
-				p.threadFor(pid, tid)
+				p.findOrAddThread(pid, tid)
 			}
 		}
 	}
 }
 
-// threadFor returns the state of a thread of the process, and creates it if necessary. It returns nil if a new thread
+// findOrAddThread returns the state of a thread of the process, and creates it if necessary. It returns nil if a new thread
 // has already exited.
-func (p *process) threadFor(pid, tid int) *polledThread {
+func (p *process) findOrAddThread(pid, tid int) *polledThread {
 	t := p.threads[tid]
 	if t == nil {
 		dir := fmt.Sprintf("/proc/%d/task/%d", pid, tid)
@@ -248,13 +248,13 @@ func (p *process) threadFor(pid, tid int) *polledThread {
 // pollThreads adds the elapsed nanoseconds to the wait that each thread is in. It skips threads that are running or
 // runnable.
 func (s *Sampler) pollThreads(elapsed int64) {
-	s.unwinds = 0
-	clear(s.unwound)
+	s.unwindCount = 0
+	clear(s.unwoundWaits)
 	for _, p := range s.procs {
-		files := s.files[p.node]
+		files := s.files[p.nodeIndex]
 		for tid, t := range p.threads {
 			holds, followed := s.Holds(tid)
-			if !holds && t.idlePolls >= idlePollStride && (s.polls+tid)%idlePollStride != 0 {
+			if !holds && t.idlePolls >= idlePollStride && (s.pollCount+tid)%idlePollStride != 0 {
 				t.waits[t.lastWait] += elapsed
 				continue
 			}
@@ -270,28 +270,28 @@ func (s *Sampler) pollThreads(elapsed int64) {
 				continue
 			}
 			if holds {
-				t.waits[s.requestWait(p, t, fn)] += elapsed
+				t.waits[s.unwindRequestWait(p, t, fn)] += elapsed
 				continue
 			}
-			leafOnly, known := s.leafSufficesCache[fn]
+			leafOnly, known := s.leafIsEnoughCache[fn]
 			if !known {
-				leafOnly = leafSuffices(fn)
-				s.leafSufficesCache[fn] = leafOnly
+				leafOnly = isLeafFunctionEnough(fn)
+				s.leafIsEnoughCache[fn] = leafOnly
 			}
-			w := wait{kernel: fn}
+			w := wait{kernelFrames: fn}
 			switch {
 			case !leafOnly:
 				if b, err := files.Read(t.stack); err == nil && len(b) > 0 {
-					w.kernel = kernelStack(string(b))
+					w.kernelFrames = parseKernelStack(string(b))
 				}
 			case isFutexWait(fn) && !p.isGo:
 				if b, err := files.Read(t.syscall); err == nil {
-					w.purpose = futexPurpose(string(b))
+					w.futexMarker = classifyFutexWait(string(b))
 				}
 			}
-			w.idle = awaitsWork(fn) || (followed && !leafOnly && run.StackKind(w.kernel, false) == run.StackNetwork)
+			w.idle = isIdleServerWait(fn) || (followed && !leafOnly && run.StackKind(w.kernelFrames, false) == run.StackNetwork)
 			t.waits[w] += elapsed
-			if leafOnly && w == t.lastWait && w.purpose != mutexFrame {
+			if leafOnly && w == t.lastWait && w.futexMarker != mutexFrame {
 				t.idlePolls = idlePolls + 1
 			}
 			t.lastWait = w
@@ -308,8 +308,8 @@ func (s *Sampler) emitSamples(now int64, emit func(run.StackSample) error) error
 		off[i] = map[string]int64{}
 	}
 	for pid, p := range s.procs {
-		s.sumProcess(p, on[p.node], off[p.node])
-		if p.gone || p.symbols.Replaced() {
+		s.sumProcess(p, on[p.nodeIndex], off[p.nodeIndex])
+		if p.exited || p.symbols.Replaced() {
 			delete(s.procs, pid)
 		}
 	}
@@ -339,7 +339,7 @@ func (s *Sampler) sumProcess(p *process, on, off map[string]int64) {
 			on[frames(st)] += st.onCPUTime
 			st.onCPUTime = 0
 		}
-		if st.contextSwitches > 0 && isSTW(frames(st)) {
+		if st.contextSwitches > 0 && isStopTheWorldSleep(frames(st)) {
 			off[frames(st)] += st.contextSwitches * int64(stopTheWorldSleep)
 		}
 		st.contextSwitches = 0
@@ -351,16 +351,16 @@ func (s *Sampler) sumProcess(p *process, on, off map[string]int64) {
 	others := map[string]string{} // for each kernel function, the most frequent matching stack of any thread
 	for _, t := range p.threads {
 		for w, ns := range t.waits {
-			fn := w.kernel
-			if w.user != "" {
-				off[w.label(w.user+";"+fn)] += ns
+			fn := w.kernelFrames
+			if w.userFrames != "" {
+				off[w.annotate(w.userFrames+";"+fn)] += ns
 				continue
 			}
 			t.distributeWait(fn, ns, frames, func() string {
 				best := ""
 				maxRecords := 0
 				// If no stack matches, assume that the thread has been idle since before sampling began.
-				if s.leafSufficesCache[fn] && w.purpose != mutexFrame && !w.holdsRequest {
+				if s.leafIsEnoughCache[fn] && w.futexMarker != mutexFrame && !w.servingRequest {
 					best = "[" + run.StackIdle + "];" + fn
 				}
 				other, known := others[fn]
@@ -374,7 +374,7 @@ func (s *Sampler) sumProcess(p *process, on, off map[string]int64) {
 					others[fn] = other
 				}
 				return cmp.Or(other, best)
-			}, func(f string, ns int64) { off[w.label(f)] += ns })
+			}, func(f string, ns int64) { off[w.annotate(f)] += ns })
 		}
 		clear(t.waits)
 	}

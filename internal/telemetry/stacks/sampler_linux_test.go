@@ -16,8 +16,8 @@ import (
 	"brownout/internal/run"
 )
 
-// threadTime returns the CPU time of this thread. On a busy host, wall time would be a poor measure of the work done.
-func threadTime() time.Duration {
+// threadCPUTime returns the CPU time of this thread. On a busy host, wall time would be a poor measure of the work done.
+func threadCPUTime() time.Duration {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)
 	return time.Duration(t.Nano())
@@ -27,7 +27,7 @@ func threadTime() time.Duration {
 func burn(d time.Duration) (n uint32) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	for until := threadTime() + d; threadTime() < until; {
+	for until := threadCPUTime() + d; threadCPUTime() < until; {
 		for range 1 << 20 { // read the clock rarely, because that has a different stack
 			n = n*1664525 + 1013904223
 		}

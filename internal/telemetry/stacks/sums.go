@@ -35,40 +35,40 @@ const maxRecentStacks = 8
 
 // A thread holds the recent off-CPU stacks and the wait times of one of a node's threads.
 type thread struct {
-	recentStacks [maxRecentStacks]*stack // ring of the latest sampled stacks at which the thread left a CPU
-	next         int                     // position of the next entry in recentStacks, modulo its length
-	waits        map[wait]int64          // nanoseconds in each wait since the last sample
+	recentStacks   [maxRecentStacks]*stack // ring of the latest sampled stacks at which the thread left a CPU
+	nextStackIndex int                     // position of the next entry in recentStacks, modulo its length
+	waits          map[wait]int64          // nanoseconds in each wait since the last sample
 }
 
 // A wait describes where a poll found a thread sleeping.
 type wait struct {
-	kernel       string // the innermost kernel function, or the whole kernel stack
-	purpose      string // for a futex, the result of classifyFutexWait; "" if it is not known
-	holdsRequest bool   // whether the thread was serving a request
-	idle         bool   // whether the thread was waiting for its next request
-	user         string // the user-space frames, if they were unwound
+	kernelFrames   string // the innermost kernel function, or the whole kernel stack
+	futexMarker    string // for a futex, the result of classifyFutexWait; "" if it is not known
+	servingRequest bool   // whether the thread was serving a request
+	idle           bool   // whether the thread was waiting for its next request
+	userFrames     string // the user-space frames, if they were unwound
 }
 
 // isIdleServerWait reports whether fn is a kernel function in which a listener, or the parent of worker processes,
 // waits while it is idle.
-func awaitsWork(fn string) bool {
+func isIdleServerWait(fn string) bool {
 	return strings.HasPrefix(fn, "inet_csk_") || strings.HasPrefix(fn, "sigsuspend")
 }
 
 // annotate returns frames with marker frames added for what else is known about the wait.
-func (w wait) label(frames string) string {
+func (w wait) annotate(frames string) string {
 	switch {
-	case w.holdsRequest:
-		return run.RequestFrame + ";" + frames + w.purpose
+	case w.servingRequest:
+		return run.RequestFrame + ";" + frames + w.futexMarker
 	case w.idle:
 		return "[" + run.StackIdle + "];[work]"
 	}
-	return frames + w.purpose
+	return frames + w.futexMarker
 }
 
 func (t *thread) addRecentStack(s *stack) {
-	t.recentStacks[t.next%maxRecentStacks] = s
-	t.next++
+	t.recentStacks[t.nextStackIndex%maxRecentStacks] = s
+	t.nextStackIndex++
 }
 
 // distributeWait divides ns evenly among the thread's recent stacks that can have led to a wait in fn. The kernel
@@ -96,7 +96,7 @@ func (t *thread) distributeWait(
 // times shorter.
 func canLeadToWait(frames, fn string) bool {
 	contains := strings.HasSuffix(frames, ";"+fn) || strings.Contains(frames, ";"+fn+";")
-	return contains && !strings.Contains(frames, ";runtime.lock2;") && !isSTW(frames)
+	return contains && !strings.Contains(frames, ";runtime.lock2;") && !isStopTheWorldSleep(frames)
 }
 
 // stopTheWorldSleep is how long a Go thread sleeps while it waits for the other threads to stop the world: 100 µs, and
@@ -106,7 +106,9 @@ const stopTheWorldSleep = 200 * time.Microsecond
 // isStopTheWorldSleep reports whether a stack shows a Go thread sleeping during a stop-the-world pause. A pause of a
 // few milliseconds is too short for polling to catch. But the pause contains many sleeps, so its length is estimated
 // from their number.
-func isSTW(frames string) bool { return strings.Contains(frames, ";runtime.stopTheWorldWithSema;") }
+func isStopTheWorldSleep(frames string) bool {
+	return strings.Contains(frames, ";runtime.stopTheWorldWithSema;")
+}
 
 // commonFrames are the entry and scheduler functions that appear in nearly every stack, and are left out.
 var commonFrames = map[string]bool{
@@ -162,12 +164,12 @@ func foldStacks(sums map[string]int64, onCPU bool, limit int) []run.Stack {
 
 // isLeafFunctionEnough reports whether the innermost kernel function alone shows what a thread waits for. Most threads
 // are idle, and reading the full stack of each would cost more than all other sampling.
-func leafSuffices(fn string) bool {
+func isLeafFunctionEnough(fn string) bool {
 	return isFutexWait(fn) || run.StackKind(fn, false) == run.StackIdle
 }
 
-// kernelStack parses /proc/PID/task/TID/stack, which has lines such as "[<0>] do_fsync+0x38/0x70", the innermost first.
-func kernelStack(s string) string {
+// parseKernelStack parses /proc/PID/task/TID/stack, which has lines such as "[<0>] do_fsync+0x38/0x70", the innermost first.
+func parseKernelStack(s string) string {
 	var names []string
 	for line := range strings.Lines(s) {
 		_, name, _ := strings.Cut(line, "] ")

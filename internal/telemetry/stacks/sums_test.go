@@ -42,9 +42,9 @@ func TestWaitTimeIsSplitAmongMatchingStacks(t *testing.T) {
 	}
 }
 
-func TestKernelStack(t *testing.T) {
+func TestParseKernelStackListsFunctionsOutermostFirst(t *testing.T) {
 	const in = "[<0>] request_wait_answer+0x12c/0x1f0\n[<0>] fuse_fsync+0x1/0x2\n[<0>] do_fsync+0x38/0x70\n[<0>] do_syscall_64+0x71/0x290\n"
-	if got := kernelStack(in); got != "do_fsync;fuse_fsync;request_wait_answer" {
+	if got := parseKernelStack(in); got != "do_fsync;fuse_fsync;request_wait_answer" {
 		t.Errorf("kernelStack = %q", got)
 	}
 }
