@@ -86,8 +86,8 @@ func (t *Target) Bring(commands ...[]string) error {
 // ActionArgv returns an action's command with its placeholders expanded for the node that runs it, which is on. The
 // placeholders {node.name}, {node.ip} and so on refer to subject, the node that the action is about.
 func ActionArgv(argv []string, on, subject *cluster.Node) []string {
-	if t, ok := on.Target().(interface{ step([]string) []string }); ok {
-		argv = t.step(argv)
+	if t, ok := on.Target().(interface{ withResolvedPaths([]string) []string }); ok {
+		argv = t.withResolvedPaths(argv)
 	}
 	argv = slices.Clone(argv)
 	for i, a := range argv {

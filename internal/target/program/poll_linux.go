@@ -179,8 +179,8 @@ func (ps *prober) setIsLeader(n *cluster.Node, leads bool) {
 	ps.stateOf(n, leaderProbe).isLeader = leads
 }
 
-// leads reports whether the node is running, and its current process last reported that it is the leader.
-func (t *Target) leads(n *cluster.Node) bool {
+// isReportedLeader reports whether the node is running, and its current process last reported that it is the leader.
+func (t *Target) isReportedLeader(n *cluster.Node) bool {
 	t.prober.mu.Lock()
 	defer t.prober.mu.Unlock()
 	return t.prober.stateOf(n, leaderProbe).isLeader && n.Running()

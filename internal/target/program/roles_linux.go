@@ -106,10 +106,10 @@ func (t *Target) leaderPollInterval(n *cluster.Node, s probeResult) time.Duratio
 		return t.spec.Leader.Interval
 	}
 	for _, peer := range n.Peers() {
-		o, ok := peer.Target().(interface{ leads(*cluster.Node) bool })
+		o, ok := peer.Target().(interface{ isReportedLeader(*cluster.Node) bool })
 		switch {
-		case !ok || !o.leads(peer) || s.err != nil:
-		case t.leads(n):
+		case !ok || !o.isReportedLeader(peer) || s.err != nil:
+		case t.isReportedLeader(n):
 			return leaderPace.pauseAfter(s.duration)
 		default:
 			return followerPace.pauseAfter(s.duration)

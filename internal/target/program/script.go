@@ -93,8 +93,8 @@ func Path(env map[string]string) string {
 // StepArgv returns the arguments of a command to run on n, with its placeholders expanded. For a setup step, paths are
 // resolved on the host.
 func StepArgv(n *cluster.Node, argv []string) []string {
-	if t, ok := n.Target().(interface{ step([]string) []string }); ok {
-		argv = t.step(argv)
+	if t, ok := n.Target().(interface{ withResolvedPaths([]string) []string }); ok {
+		argv = t.withResolvedPaths(argv)
 	}
 	return ExpandAll(argv, n)
 }
