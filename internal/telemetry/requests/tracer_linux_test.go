@@ -40,8 +40,8 @@ func listProcessTree(pid int) []int {
 	return pids
 }
 
-// startServer starts testdata/server.py. name is the server's concurrency model and the kind of wait, separated by a
-// space.
+// server starts testdata/server.py, and returns its node and its port. name is the server's concurrency model and the
+// kind of wait, separated by a space.
 func server(t *testing.T, name, peer string) (n Node, port string) {
 	model, kind, _ := strings.Cut(name, " ")
 	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-S", "testdata/server.py", model, kind, peer)
