@@ -35,7 +35,7 @@ type Kind struct {
 	// every target supports.
 	Actions []string
 	// Refuses explains why one of Actions does not work with config, which includes the defaults. It returns an empty
-	// msg if the action works. Refuses may be nil.
+	// msg if the action works. The field may be nil.
 	Refuses func(action string, config map[string]string, nodes int) (msg, hint string)
 	// NoRejoin explains why member.add cannot bring back a removed node. It is empty if a removed node can rejoin.
 	NoRejoin string
