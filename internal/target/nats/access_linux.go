@@ -20,8 +20,8 @@ func hasConfigBlock(conf, keys string) bool {
 	return conf != "" && regexp.MustCompile(`(?m)^\s*(`+keys+`)\s*[:={]`).MatchString(conf)
 }
 
-// accessConfigLines returns the configuration lines that require a login and TLS from clients. It omits either part if conf
-// already configures it.
+// accessConfigLines returns the configuration lines that require a login and TLS from clients. It omits either part if
+// conf already configures it.
 func accessConfigLines(a *access.Access, conf string) (lines string) {
 	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
 	switch l := a.Login(); {

@@ -143,8 +143,8 @@ type entry struct {
 	revision uint64  // 0 if the key was never written
 }
 
-// readModifyWrite runs a compare-and-swap or an append. It reads the key and writes it on condition that its revision is
-// unchanged, and retries after a concurrent write.
+// readModifyWrite runs a compare-and-swap or an append. It reads the key and writes it on condition that its revision
+// is unchanged, and retries after a concurrent write.
 func (c *caller) readModifyWrite(at callParams, req history.Request) client.Attempt {
 	for {
 		current, failed := c.get(at, req.Key, false)

@@ -89,7 +89,8 @@ func TestStatusComesFromBucketRaftGroup(t *testing.T) {
 	}
 }
 
-// TestExternalKeyValueOperationsWorkAcrossLeaderFailure runs each kind of operation, and then writes and reads after the leader is killed.
+// TestExternalKeyValueOperationsWorkAcrossLeaderFailure runs each kind of operation, and then writes and reads after
+// the leader is killed.
 func TestExternalKeyValueOperationsWorkAcrossLeaderFailure(t *testing.T) {
 	needs.Host(t, needs.Root, natsBinary)
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)

@@ -105,8 +105,8 @@ type bucketCreator struct {
 	created     bool      // whether the bucket was created; set only in a single-node cluster
 }
 
-// bucketCreateInterval is the minimum time between attempts to create the bucket. Servers reject the request until they have
-// found each other.
+// bucketCreateInterval is the minimum time between attempts to create the bucket. Servers reject the request until they
+// have found each other.
 const bucketCreateInterval = 100 * time.Millisecond
 
 func (m *bucketCreator) create(ctx context.Context, n *cluster.Node) error {

@@ -78,8 +78,8 @@ func (c *conn) createConsumer(at callParams, from int64, config map[string]any) 
 	return created.Name, nil
 }
 
-// pullBatch fetches the available messages into batch, or waits for the first one. The server ends a partial batch with a
-// status message.
+// pullBatch fetches the available messages into batch, or waits for the first one. The server ends a partial batch with
+// a status message.
 func (c *caller) pullBatch(at callParams, f catalog.Fetch, batch *catalog.Batch) error {
 	inbox := c.nextInbox()
 	c.sendBuf = appendMessage(c.sendBuf[:0], apiNextMessage+c.cursor.name, inbox, "",
@@ -119,8 +119,8 @@ func (c *caller) pullBatch(at callParams, f catalog.Fetch, batch *catalog.Batch)
 	return errors.Join(err, consumerErr)
 }
 
-// parseDeliveryInfo returns the name of the consumer that delivered m, and m's sequence numbers in the stream and in the
-// consumer. It parses them from the reply subject,
+// parseDeliveryInfo returns the name of the consumer that delivered m, and m's sequence numbers in the stream and in
+// the consumer. It parses them from the reply subject,
 // $JS.ACK[.DOMAIN.ACCOUNT].STREAM.CONSUMER.COUNT.OFFSET.NUMBER.TIME.PENDING.
 func (m message) parseDeliveryInfo() (consumer string, offset, number int64) {
 	const short, long = 9, 11 // the number of tokens without and with DOMAIN and ACCOUNT
