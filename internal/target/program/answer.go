@@ -1,6 +1,6 @@
 package program
 
-// An Answer is the latest result of a node's readiness probe or leader probe.
+// Answer is the latest result of a node's readiness probe or leader probe.
 type Answer struct {
 	Probe string // "ready" or "leader"
 	Asked string // the request or command, with placeholders expanded
@@ -11,7 +11,7 @@ type Answer struct {
 	Err     error
 }
 
-// An Answerer is a target that keeps the latest results of its readiness and leader probes.
+// Answerer is a target that keeps the latest results of its readiness and leader probes.
 type Answerer interface {
 	// Answers returns the latest results for a node. It also works after the cluster failed to start.
 	Answers(node string) []Answer

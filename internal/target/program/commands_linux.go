@@ -58,8 +58,8 @@ func (t *Target) resolveCommands(dir string, setup []plan.Step) (err error) {
 	return err
 }
 
-// withResolvedPaths returns a setup or action command with its host paths resolved, or argv itself if the command was never
-// resolved.
+// withResolvedPaths returns a setup or action command with its host paths resolved, or argv itself if the command was
+// never resolved.
 func (t *Target) withResolvedPaths(argv []string) []string {
 	if found, ok := t.resolvedCommands[fmt.Sprintf("%q", argv)]; ok {
 		return found

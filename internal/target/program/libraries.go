@@ -62,8 +62,8 @@ type librarySearch struct {
 	mayBeIncomplete bool   // the loader may search more directories, so a missing library is not an error
 }
 
-// addNeededLibraries finds the libraries that the file at path needs, recursively. rpath holds the DT_RPATH directories of the
-// files that load this file.
+// addNeededLibraries finds the libraries that the file at path needs, recursively. rpath holds the DT_RPATH directories
+// of the files that load this file.
 func (s *librarySearch) addNeededLibraries(path string, file *elfObject, rpath []string) {
 	rpath = append(s.expandDirs(path, file.dynamic[elf.DT_RPATH]), rpath...)
 	dirs := slices.Concat(s.expandDirs(path, file.dynamic[elf.DT_RUNPATH]), rpath, s.libraryPath, s.systemDirs)

@@ -42,8 +42,8 @@ func (p *portDiagnoser) recordAccepted(node string, port int) {
 	p.acceptedPorts[nodePort{node, port}] = true
 }
 
-// explainConnectError adds the addresses on which the node listens to the error of a failed connection. It returns err unchanged if
-// the port has ever accepted a connection.
+// explainConnectError adds the addresses on which the node listens to the error of a failed connection. It returns err
+// unchanged if the port has ever accepted a connection.
 func (p *portDiagnoser) explainConnectError(err error, n *cluster.Node, port int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

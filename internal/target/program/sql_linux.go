@@ -16,8 +16,8 @@ import (
 	"brownout/internal/target/sqldb"
 )
 
-// loginGracePeriod is how long a node may refuse the login before that counts as an error. The user or the database may not
-// have been replicated to the node yet.
+// loginGracePeriod is how long a node may refuse the login before that counts as an error. The user or the database may
+// not have been replicated to the node yet.
 const loginGracePeriod = 2 * time.Second
 
 // An sqlProbe asks the nodes of an SQL database for their readiness and roles.
