@@ -136,7 +136,7 @@ func TestStatusCombinesServerAndSentinelReplies(t *testing.T) {
 	}
 }
 
-// startServer starts a server of the flavour f on this host and returns its address.
+// startServer starts a server of the variant f on this host and returns its address.
 func startServer(t *testing.T, f serverVariant, args ...string) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

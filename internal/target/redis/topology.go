@@ -89,8 +89,8 @@ func (t topology) shardLayout() (s plan.Slots) {
 	return s
 }
 
-// shardPrimary returns the primary of a shard, or nil. After a resharding, this is the node that has the most slots of the
-// shard.
+// shardPrimary returns the primary of a shard, or nil. After a resharding, this is the node that has the most slots of
+// the shard.
 func (t topology) shardPrimary(s plan.Slots, shard int) (best *clusterNode) {
 	first, last := s.Range(shard)
 	owned := map[*clusterNode]int{}
