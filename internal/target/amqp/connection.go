@@ -89,7 +89,8 @@ func (c *connection) closeWhenDone(ctx context.Context) (stop func() bool) {
 	return context.AfterFunc(ctx, func() { c.socket.Close() })
 }
 
-// declareQueue creates a durable queue unless it exists. A queue that the user has created keeps its type and arguments.
+// declareQueue creates a durable queue unless it exists. A queue that the user has created keeps its type and
+// arguments.
 func (c *connection) declareQueue(queue string) error {
 	if c.declaredQueues[queue] {
 		return nil
