@@ -28,7 +28,7 @@ type Opener interface {
 	Open(ctx context.Context, addr string, deadline time.Time) error
 }
 
-// An Asker is a [Caller] that can ask a node for the leader.
+// Asker is a [Caller] that can ask a node for the leader.
 type Asker interface {
 	Caller
 	// Leaders returns the address of each shard's leader as the node at addr reports it, or "" for a shard that has no

@@ -30,9 +30,9 @@ var ErrNoRoles = errors.New("the server does not report roles")
 // for that shard.
 type leaderQueryFunc func(ctx context.Context, node workload.Endpoint) ([]string, error)
 
-// A leaderDiscovery finds the leaders for all clients of a cluster. Only a node's own claim to lead counts, since followers
-// keep naming a leader that is down or has rejoined as a follower. Nodes are polled independently, so an unresponsive
-// node does not delay the others.
+// A leaderDiscovery finds the leaders for all clients of a cluster. Only a node's own claim to lead counts, since
+// followers keep naming a leader that is down or has rejoined as a follower. Nodes are polled independently, so an
+// unresponsive node does not delay the others.
 type leaderDiscovery struct {
 	query  leaderQueryFunc
 	ctx    context.Context // parent context of all queries
