@@ -28,7 +28,7 @@ var etcdBinary = needs.Need{Name: "etcd", External: true, Probe: func() error {
 	return needs.AtLeast(path, version, "3.5")
 }}
 
-// A etcdProcess is an etcd process that the test starts on the loopback interface.
+// An etcdProcess is an etcd process that the test starts on the loopback interface.
 type etcdProcess struct {
 	workload.Endpoint
 	peer string

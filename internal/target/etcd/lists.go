@@ -86,8 +86,8 @@ func indexOfList(lists []txnList, key string) int {
 	return slices.IndexFunc(lists, func(l txnList) bool { return l.key == key })
 }
 
-// parseValues parses the list's numbers. A malformed number becomes -1, which the checker reports because no client appends
-// that value.
+// parseValues parses the list's numbers. A malformed number becomes -1, which the checker reports because no client
+// appends that value.
 func (l *txnList) parseValues() (values []int64) {
 	for word := range strings.FieldsSeq(l.text) {
 		n, err := strconv.ParseInt(word, 10, 64)

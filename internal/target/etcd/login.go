@@ -59,7 +59,8 @@ func isEtcdError(err error, known ...error) bool {
 	})
 }
 
-// isTokenRejected reports whether etcd rejected a request, without applying it, because its token is missing or invalid.
+// isTokenRejected reports whether etcd rejected a request, without applying it, because its token is missing or
+// invalid.
 func isTokenRejected(err error) bool {
 	return isEtcdError(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCInvalidAuthToken,
 		rpctypes.ErrGRPCAuthOldRevision)

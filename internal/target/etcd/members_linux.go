@@ -17,8 +17,8 @@ import (
 // memberReplaceTimeout limits the time for removing a member that lost its data and adding it again.
 const memberReplaceTimeout = 3 * time.Second
 
-// recordStartAndDetectDataLoss reports whether n was started before and its data directory is gone. It also records that n has been
-// started.
+// recordStartAndDetectDataLoss reports whether n was started before and its data directory is gone. It also records
+// that n has been started.
 func (t *Server) recordStartAndDetectDataLoss(n *cluster.Node) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

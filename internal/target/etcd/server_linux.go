@@ -77,7 +77,8 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	return t, nil
 }
 
-// isVersionTooOld reports whether a version is older than 3.5. Older nodes do not report everything that brownout queries.
+// isVersionTooOld reports whether a version is older than 3.5. Older nodes do not report everything that brownout
+// queries.
 func isVersionTooOld(version string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(version, "%d.%d.", &major, &minor)

@@ -22,8 +22,8 @@ func compareValue(key, value string) *pb.Compare {
 	}
 }
 
-// compareRevision returns the condition that key was last written at the given revision. Revision 0 means that the key is
-// absent.
+// compareRevision returns the condition that key was last written at the given revision. Revision 0 means that the key
+// is absent.
 func compareRevision(key string, revision int64) *pb.Compare {
 	return &pb.Compare{
 		Key: []byte(key), Target: pb.Compare_MOD, Result: pb.Compare_EQUAL,
