@@ -93,7 +93,7 @@ func sendToNode(
 	return a, "", nil
 }
 
-// maxRedirects limits how many redirects Ask follows from one starting node.
+// maxRedirects limits how many redirects [Ask] follows from one starting node.
 const maxRedirects = 3
 
 // redirectTarget returns the address in a -MOVED reply. ok is false for any other reply, and for an address that is not
