@@ -159,8 +159,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return newFailedAttempt(class, at, err)
 }
 
-// newFailedAttempt returns the result of an operation that failed at the given stage. An operation may be retried only if
-// it has sent no read or write.
+// newFailedAttempt returns the result of an operation that failed at the given stage. An operation may be retried only
+// if it has sent no read or write.
 func newFailedAttempt(class errorClass, at operationStage, err error) client.Attempt {
 	a := client.Attempt{Result: client.Refused, Err: err, Broken: class == classNoResponse || class == classUnavailable}
 	if class == classNoResponse {

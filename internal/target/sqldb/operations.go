@@ -11,7 +11,7 @@ import (
 
 const commitStatement = "COMMIT"
 
-// A operationStage records how far an operation got before it ended.
+// An operationStage records how far an operation got before it ended.
 type operationStage int
 
 const (
