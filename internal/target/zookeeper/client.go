@@ -415,8 +415,8 @@ func (o *operation) roundTrip(
 	return code, err
 }
 
-// recordFailure sets the operation's result from an error code, and returns the code as an error. It discards an expired
-// session.
+// recordFailure sets the operation's result from an error code, and returns the code as an error. It discards an
+// expired session.
 func (o *operation) recordFailure(code replyCode) error {
 	o.result = resultForCode(code)
 	if code == codeSessionExpired {

@@ -17,8 +17,8 @@ import (
 // maxFourLetterReplyBytes limits the size of the reply to a four-letter command. Real replies are far smaller.
 const maxFourLetterReplyBytes = 1 << 20
 
-// sendFourLetterCommand sends a four-letter command to a node and returns the reply. If connect is nil, it uses the default
-// dialer.
+// sendFourLetterCommand sends a four-letter command to a node and returns the reply. If connect is nil, it uses the
+// default dialer.
 func sendFourLetterCommand(
 	ctx context.Context, connect func(ctx context.Context, network, addr string) (net.Conn, error), addr, word string, timeout time.Duration,
 ) (string, error) {

@@ -14,7 +14,8 @@ import (
 // In the lease workload, each lease is a separate session, and a lock is an ephemeral znode that holds the holder's
 // name.
 
-// optionTickTime is the client option that holds the tick time. ZooKeeper rounds a session's expiry up to the next tick.
+// optionTickTime is the client option that holds the tick time. ZooKeeper rounds a session's expiry up to the next
+// tick.
 const optionTickTime = "tick_time"
 
 const (
