@@ -51,8 +51,8 @@ func (p *project) assignInstances() {
 	}
 }
 
-// assignStaticAddress parses text as an IP address and assigns it to the first node of a service. It does nothing if text is
-// empty.
+// assignStaticAddress parses text as an IP address and assigns it to the first node of a service. It does nothing if
+// text is empty.
 func (p *project) assignStaticAddress(s *service, network, key, text string, taken map[netip.Addr]string) {
 	if text == "" {
 		return

@@ -180,8 +180,8 @@ func (p *project) assignRoles() {
 	}
 }
 
-// serviceClientPort returns the client port that a service configures or declares, or 0 if there is none. defaultPort is the
-// protocol's default port.
+// serviceClientPort returns the client port that a service configures or declares, or 0 if there is none. defaultPort
+// is the protocol's default port.
 func (p *project) serviceClientPort(s *service, defaultPort int) int {
 	if port := p.configuredPort(s); port != 0 && (len(s.Ports) == 0 || s.exposesPort(port)) {
 		return port

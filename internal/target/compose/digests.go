@@ -11,9 +11,9 @@ import (
 // Many archives record no digests, so an image that is pinned by digest needs an entry NAME@DIGEST=PATH in
 // target.images.
 
-// findPinnedImage returns the image that a reference with a digest refers to, and reports whether the match is unique. It
-// first considers the images of the same repository, then the images without a name (which is how docker save writes a
-// pinned image), and then all images.
+// findPinnedImage returns the image that a reference with a digest refers to, and reports whether the match is unique.
+// It first considers the images of the same repository, then the images without a name (which is how docker save writes
+// a pinned image), and then all images.
 func findPinnedImage(images []image.Image, ref string) (image.Image, bool) {
 	for _, fits := range []func(image.Image) bool{
 		func(i image.Image) bool { return isInSameRepository(i, ref) },
@@ -34,8 +34,8 @@ func isInSameRepository(i image.Image, ref string) bool {
 	return slices.ContainsFunc(i.Names, func(name string) bool { return image.SameRepository(name, ref) })
 }
 
-// appendPinnedImage returns the images of the archive at path, plus a copy of the image that ref refers to, with ref as its
-// name.
+// appendPinnedImage returns the images of the archive at path, plus a copy of the image that ref refers to, with ref as
+// its name.
 func (p *project) appendPinnedImage(images []image.Image, ref, path string) []image.Image {
 	if _, _, err := image.Find(images, ref); err == nil {
 		return images

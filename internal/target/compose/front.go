@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// A Front is the HTTP entry point of a project: the service to which a generated scenario sends HTTP requests.
+// Front is the HTTP entry point of a project: the service to which a generated scenario sends HTTP requests.
 type Front struct {
 	Group string
 	Port  int

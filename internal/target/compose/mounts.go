@@ -16,7 +16,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// resolveMounts returns a service's volumes, bind mounts, tmpfs mounts, secrets and configs, with parent directories first.
+// resolveMounts returns a service's volumes, bind mounts, tmpfs mounts, secrets and configs, with parent directories
+// first.
 func (p *project) resolveMounts(s *service) []plan.Mount {
 	at := map[string]plan.Mount{}
 	add := func(m plan.Mount) {

@@ -171,7 +171,8 @@ func (p *project) parseSource(name string) {
 	p.files = append(p.files, sourceFile{name, root})
 }
 
-// newSyntaxProblem converts an error message of the YAML library to a Problem, extracting the position from the message.
+// newSyntaxProblem converts an error message of the YAML library to a Problem, extracting the position from the
+// message.
 func newSyntaxProblem(file, msg string) Problem {
 	e := Problem{File: file, Line: 1, Col: 1, Msg: msg}
 	if m := regexp.MustCompile(`.*line (\d+)(?:, column (\d+))?: (.*)`).FindStringSubmatch(msg); m != nil {
@@ -203,8 +204,8 @@ func whitespaceHint(text string, line int) string {
 	return ""
 }
 
-// addLoadError records an error of compose-go. Such errors have no position, so failLoad infers one from the key path or
-// the service that the message names. unset lists the variables without a value.
+// addLoadError records an error of compose-go. Such errors have no position, so failLoad infers one from the key path
+// or the service that the message names. unset lists the variables without a value.
 func (p *project) addLoadError(err error, unset []string) {
 	msg := strings.ReplaceAll(err.Error(), p.dir+string(filepath.Separator), "")
 	msg = regexp.MustCompile(`^validating \S+: +`).ReplaceAllString(msg, "")

@@ -89,8 +89,8 @@ func containsAnyWord(words []string, texts ...string) bool {
 	return slices.ContainsFunc(parts, func(w string) bool { return slices.Contains(words, w) })
 }
 
-// relatedServices returns the services among all that are related to s: those with the same image in any version, and those
-// whose name differs only in a trailing number.
+// relatedServices returns the services among all that are related to s: those with the same image in any version, and
+// those whose name differs only in a trailing number.
 func (s *service) relatedServices(all []*service) []*service {
 	stem := func(s *service) string { return strings.TrimRight(s.Name, "0123456789") }
 	return slices.DeleteFunc(slices.Clone(all), func(o *service) bool {
@@ -123,7 +123,8 @@ func (s *service) program() string {
 	return strings.Join(words, " ")
 }
 
-// isIdleContainer reports whether the service's command does nothing but keep the container alive, as in a toolbox container.
+// isIdleContainer reports whether the service's command does nothing but keep the container alive, as in a toolbox
+// container.
 func (s *service) isIdleContainer() bool {
 	command := strings.TrimSpace(strings.Join(s.argv, " "))
 	return strings.HasSuffix(command, "sleep infinity") || strings.HasSuffix(command, "tail -f /dev/null")

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// parseSignal parses a signal name such as SIGINT, INT, 2 or SIGRTMIN+3. The empty name yields signal 0, which selects the
-// default.
+// parseSignal parses a signal name such as SIGINT, INT, 2 or SIGRTMIN+3. The empty name yields signal 0, which selects
+// the default.
 func parseSignal(name string) (sig syscall.Signal, ok bool) {
 	const rtMin, rtMax = 34, 64
 	name = strings.TrimPrefix(strings.ToUpper(name), "SIG")

@@ -50,8 +50,8 @@ var knownStores = []store{
 	{"memcached", 11211, "", ""},
 }
 
-// storeNameFillerWords lists the words that may accompany a store's name in the name of an image or a service. Any other word,
-// as in mongo-express, indicates a different program.
+// storeNameFillerWords lists the words that may accompany a store's name in the name of an image or a service. Any
+// other word, as in mongo-express, indicates a different program.
 var storeNameFillerWords = strings.Fields(`server db database cache stack cluster ha repmgr galera xtradb alpine cp oss docker
 	community enterprise node master primary slave replica standby secondary`)
 
@@ -72,8 +72,8 @@ func storeNamed(name string) store {
 	return store{}
 }
 
-// detectStore returns the store that the service runs, or the zero store. It also inspects the command, because a store's
-// image can run the store's client tools too.
+// detectStore returns the store that the service runs, or the zero store. It also inspects the command, because a
+// store's image can run the store's client tools too.
 func (s *service) detectStore() store {
 	command := strings.Join(s.argv, " ")
 	server := findLastMatch(`\b((?:redis|valkey|keydb)-server|mongod|mysqld|mariadbd)\b`, command)
@@ -109,8 +109,8 @@ func (s *service) detectStore() store {
 	return store{}
 }
 
-// findLastMatch returns the first non-empty group of the last match of expr in text. It uses the last match because a later
-// setting overrides an earlier one.
+// findLastMatch returns the first non-empty group of the last match of expr in text. It uses the last match because a
+// later setting overrides an earlier one.
 func findLastMatch(expr, text string) string {
 	all := regexp.MustCompile(expr).FindAllStringSubmatch(text, -1)
 	if all == nil {
@@ -175,8 +175,8 @@ func (p *project) expandScript(s *service, script string) string {
 	})
 }
 
-// serviceSetting returns the value of a command-line flag or of a line in a configuration file, or "" if it is not set. name
-// is a regular expression.
+// serviceSetting returns the value of a command-line flag or of a line in a configuration file, or "" if it is not set.
+// name is a regular expression.
 func (p *project) serviceSetting(s *service, name string) string {
 	value := findLastMatch(`(?m)^[ \t]*(?:`+name+`)[ \t=:]+(?:("(?:[^"\\]|\\.)*")|'([^']*)'|(\S+))`, p.settingsText(s))
 	if text, err := strconv.Unquote(value); err == nil {
