@@ -204,8 +204,8 @@ func (x *extractor) createParents(dir string) error {
 	return x.create(dir, impliedDirHeader, nil)
 }
 
-// removeLowerLayerFiles removes the files that lower layers have at a path. It keeps the entries of the current layer, regardless
-// of their order in the layer.
+// removeLowerLayerFiles removes the files that lower layers have at a path. It keeps the entries of the current layer,
+// regardless of their order in the layer.
 func (x *extractor) removeLowerLayerFiles(name string) error {
 	if x.inCurrentLayer[name] {
 		return x.removeLowerChildren(name)
@@ -275,7 +275,8 @@ func resolveLinks(root *os.Root, name string) (string, error) {
 	return path.Clean("." + done), nil
 }
 
-// isNotExist reports whether err means that a path does not exist, including when one of its parents is not a directory.
+// isNotExist reports whether err means that a path does not exist, including when one of its parents is not a
+// directory.
 func isNotExist(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
