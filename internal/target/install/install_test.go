@@ -16,7 +16,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestVersionMatchingAndOrdering(t *testing.T) {
+func TestNewestVersionMatchingAPrefixIsSelected(t *testing.T) {
 	all := []string{"3.5.36", "3.6.17", "3.6.9", "3.8.0-alpha.0", "3.8.0-rc.0"}
 	for _, tt := range []struct{ wanted, want string }{
 		{"", "3.8.0-rc.0"},
