@@ -23,7 +23,7 @@ var kernelSuites = []suite{
 	{pkg: module + "internal/sys/qdisc", run: "."},
 	{pkg: module + "internal/sys/dm", run: "."},
 	{pkg: module + "internal/sys/tracepoint", run: "Verifier"},
-	{pkg: module + "cluster", run: "World|KilledNode|Trains|FindsItsCgroup"},
+	{pkg: module + "cluster", run: "HasItsOwnNamespaces|KilledNode|GSOSegments|SeesItsOwnCgroup"},
 	// The subtest "cpu" is skipped: CPU burners keep the probe from starting on an emulated CPU, pinning needs two
 	// CPUs, and the freezer-based quota behaves the same on every host. TestGuestScenarios covers the io controller.
 	{
