@@ -136,8 +136,9 @@ func runTriggeredFaults(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[
 	return events
 }
 
+// This test is not parallel. The kernel inserts a uprobe into every process that runs this test binary, and fails if
+// another test has stalled the memory of one of them.
 func TestChainedTriggersKillTheRestartedProcessAtExactOperations(t *testing.T) {
-	t.Parallel()
 	c, n := startStepCluster(t)
 	needs.Supported(t, uprobe.Probe())
 	const down = 300 * time.Millisecond

@@ -86,6 +86,11 @@ func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err
 			return nil, err
 		}
 		probe, err := file.Uprobe("", program, &link.UprobeOptions{Address: site.Offset})
+		if errors.Is(err, unix.ENOMEM) {
+			// The kernel copies the page with the instruction for every process that runs the file.
+			return nil, fmt.Errorf("%w; a process that runs the same program may be at its memory limit, "+
+				"so start the trigger before or after a memory fault", err)
+		}
 		if err != nil {
 			return nil, err
 		}
