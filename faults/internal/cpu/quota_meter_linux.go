@@ -137,10 +137,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			}
 			sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, SpinThreads(own.percent), length, nil, 0)
 			if err != nil && ctx.Err() == nil {
-				// Discard the samples of the earlier nodes.
-				m.probeSamples = nil
-				m.startCounters = nil
-				m.endCounters = nil
+				m.discardSamples()
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			if err == nil {
@@ -154,7 +151,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			m.endCounters = append(m.endCounters, c)
 		}
 		if len(m.probeSamples) < len(m.nodes) {
-			m.probeSamples = nil
+			m.discardSamples()
 			return fault.TooShort(m.minFaultDuration(), "the probe did not finish")
 		}
 	}
@@ -172,6 +169,13 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		m.endCounters[i] = c
 	}
 	return m.judgeSamples()
+}
+
+// discardSamples forgets an incomplete round of probes, so that the next measurement starts again with the first node.
+func (m *quotaMeter) discardSamples() {
+	m.probeSamples = nil
+	m.startCounters = nil
+	m.endCounters = nil
 }
 
 // probeLength returns how long the busy loop runs. The probe skips two quota periods and measures at least two whole

@@ -153,11 +153,13 @@ func (m *limitMeter) fillPageCache(ctx context.Context, n *cluster.Node, size in
 
 func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.limit = int64(d.Float("limit_bytes"))
-	if m.peaks == nil {
+	if len(m.peaks) < len(m.nodes) {
+		// Discard what an interrupted measurement left.
+		m.peaks = nil
+		m.afterFill = nil
 		for _, n := range m.nodes {
 			peak, err := m.fillPageCache(ctx, n, m.limit+m.limit/4+16<<20)
 			if err != nil {
-				m.peaks = nil
 				if ctx.Err() != nil {
 					return fault.TooShort(2*time.Duration(len(m.nodes))*fillTimeout,
 						"the probe had not filled the cgroup yet")
