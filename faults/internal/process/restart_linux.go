@@ -169,10 +169,10 @@ func (b *Bench) snapshotData(ctx context.Context, n *cluster.Node) (dir string, 
 	data := filepath.Join(n.Dir(), "data")
 	_ = copyTree(data, dir) // copy most data while the node runs, so that it is frozen only for the rest
 	if f, probeErr := b.firstPauseProvider(ctx); probeErr == nil {
-		hold, err := b.Frozen[f.name].Inject(ctx, []string{n.Name()}, nil,
+		hold, injectErr := b.Frozen[f.name].Inject(ctx, []string{n.Name()}, nil,
 			func(fault.Dose) (bool, error) { return true, nil })
-		if err != nil {
-			return "", err
+		if injectErr != nil {
+			return dir, injectErr // the deferred function removes dir
 		}
 		defer func() { err = errors.Join(err, hold.Heal(context.WithoutCancel(ctx))) }()
 	}
