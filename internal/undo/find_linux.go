@@ -21,7 +21,7 @@ import (
 var nativeEndian = binary.NativeEndian
 
 // helperSubcommands are the first arguments with which brownout starts its helper processes.
-var helperSubcommands = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up"}
+var helperSubcommands = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up", "_command"}
 
 // Find returns the resources that dead runs have left on the host, in the order in which they must be reverted. It
 // needs no journal: it looks for orphaned helper processes, and for cgroups, AppArmor namespaces, mounts, devices and
