@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -67,7 +68,9 @@ func (d *Design) maxSweptValue() (highest float64) {
 func (d *Design) newLoadRampJob(next []Trial, version string) (Job, error) {
 	top := slices.Clone(next[0].Levels)
 	levels := slices.Clone(d.Sweep.Factors[d.Dose].Levels)
-	slices.SortFunc(levels, func(a, b string) int { return int(d.sweptFormat.parseValue(a) - d.sweptFormat.parseValue(b)) })
+	slices.SortFunc(levels, func(a, b string) int {
+		return cmp.Compare(d.sweptFormat.parseValue(a), d.sweptFormat.parseValue(b))
+	})
 	top[d.Dose] = levels[len(levels)-1]
 	steps := slices.Clone(levels)
 	for _, l := range slices.Backward(levels[:len(levels)-1]) {
