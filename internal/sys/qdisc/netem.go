@@ -164,7 +164,7 @@ func decodeOptions(b []byte) (n Netem, seeded bool, err error) {
 	p := func(v uint32) float64 { return float64(v) / math.MaxUint32 }
 	n.Limit, n.Loss, n.Duplicate = nativeEndian.Uint32(b[4:]), p(nativeEndian.Uint32(b[8:])), p(nativeEndian.Uint32(b[16:]))
 	gap := nativeEndian.Uint32(b[12:])
-	return n, seeded, forEachAttr(b[head:], func(kind uint16, body []byte) error {
+	err = forEachAttr(b[head:], func(kind uint16, body []byte) error {
 		need := map[uint16]int{attrReorder: 4, attrCorrupt: 4, attrRate: 4, attrRate64: 8, attrLatency64: 8, attrJitter64: 8, attrSeed: 8}[kind]
 		if len(body) < need {
 			return fmt.Errorf("netem: attribute %d of %d bytes", kind, len(body))
@@ -198,6 +198,7 @@ func decodeOptions(b []byte) (n Netem, seeded bool, err error) {
 		}
 		return nil
 	})
+	return n, seeded, err
 }
 
 func forEachAttr(b []byte, f func(kind uint16, body []byte) error) error {
