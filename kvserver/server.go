@@ -248,7 +248,8 @@ func (s *server) stop() error {
 	s.awaitProposers(grace)
 	var ends []raft.Future
 	for _, g := range s.groups {
-		g.trans.Close() // Raft waits for its outstanding RPCs, so make them fail
+		g.trans.Close()           // Raft waits for its outstanding RPCs, so make them fail
+		g.store.stable.Shutdown() // Raft's main loop may be retrying a failed write of the term
 		ends = append(ends, g.raft.Shutdown())
 	}
 	var errs []error

@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,7 @@ type VoteStore struct {
 	pendingVoteTerm *uint64       // the term of a vote, held back until its candidate is written; used only by Raft's main loop
 	Retry           atomic.Bool   // whether to retry failed writes of the term
 	shutdownCh      chan struct{} // closed by Shutdown, to abort retries
+	shutdownOnce    sync.Once
 }
 
 // NewVoteStore wraps s.
@@ -27,7 +29,7 @@ func NewVoteStore(s raft.StableStore) *VoteStore {
 }
 
 // Shutdown aborts the retries of failed writes. Afterwards votes cannot be stored, so the node grants none.
-func (s *VoteStore) Shutdown() { close(s.shutdownCh) }
+func (s *VoteStore) Shutdown() { s.shutdownOnce.Do(func() { close(s.shutdownCh) }) }
 
 const (
 	// The Raft library stores the term and the vote under these three keys (raft@v1.8.0 raft.go:28).
