@@ -41,6 +41,7 @@ type Cluster struct {
 	reaper       *reaper
 	auditLog     *lsm.AuditLog // nil if denials by AppArmor or SELinux are not watched
 	journalMark  int           // position in the undo journal when Up began; Down reverts all later records
+	ownsJournal  bool          // Up created the undo journal, so Down closes it
 	// stages holds the duration of each step of Up, for benchmarks.
 	stages []startupStage
 
@@ -98,7 +99,7 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		cfg.Disk, _, _ = strings.Cut(disk, ":")
 	}
 	c := &Cluster{
-		cfg: cfg, allNodes: NewNodes(cfg.Dir, cfg.Groups), journalMark: cfg.Journal.Mark(),
+		cfg: cfg, allNodes: NewNodes(cfg.Dir, cfg.Groups),
 		downStarted: make(chan struct{}), mechanisms: map[string]string{"disk": disk},
 	}
 	c.nodes = servingNodes(c.allNodes)
@@ -112,6 +113,9 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	// remove the other cluster's resources.
 	if c.owner.InUse() {
 		return nil, fmt.Errorf("this process already has a cluster with run id %s", cfg.ID)
+	}
+	if err := c.openJournal(); err != nil {
+		return nil, err
 	}
 	limit := cfg.Ready
 	for _, g := range cfg.Groups {
@@ -291,6 +295,20 @@ func (c *Cluster) Nodes() []*Node { return currentMembers(c.nodes) }
 // Group returns the run's cgroup, which is the parent of the nodes' cgroups. Its children are removed with it, even
 // after kill -9.
 func (c *Cluster) Group() *cgroup.Group { return c.runCgroup }
+
+// openJournal creates the undo journal unless the caller has supplied one, and notes its current position.
+func (c *Cluster) openJournal() (err error) {
+	if c.cfg.Journal != nil {
+		c.journalMark = c.cfg.Journal.Mark()
+		return nil
+	}
+	if err := os.MkdirAll(c.cfg.Dir, 0o755); err != nil {
+		return err
+	}
+	c.ownsJournal = true
+	c.cfg.Journal, err = undo.Create(filepath.Join(c.cfg.Dir, run.CleanupFile), undo.Revert)
+	return err
+}
 
 // Owner returns the name that identifies the run on this host. Helper processes carry it in the environment variable
 // [undo.RunEnv], so that orphans can be found.

@@ -294,6 +294,27 @@ func TestFailedClusterStartReportsTheCauseAndCleansUp(t *testing.T) {
 	}
 }
 
+func TestUpCreatesAnUndoJournalIfNoneIsGiven(t *testing.T) {
+	needs.Host(t, needs.Root)
+	cfg, _ := testConfig(t, 1, testTarget{})
+	cfg.Journal = nil
+	cfg.Dir = filepath.Join(cfg.Dir, "new")
+	c, err := Up(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Down(testContext(t)); err != nil {
+		t.Fatal(err)
+	}
+	journal, err := os.ReadFile(filepath.Join(cfg.Dir, run.CleanupFile))
+	if err != nil || !strings.Contains(string(journal), string(undo.Undone)) {
+		t.Errorf("the journal shows no reverted change: %s, %v", journal, err)
+	}
+	for _, r := range resourcesOfRun(t, cfg.ID) {
+		t.Errorf("left behind: %+v", r)
+	}
+}
+
 // A missingProgramTarget is a target whose program does not exist.
 type missingProgramTarget struct{ testTarget }
 

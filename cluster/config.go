@@ -70,7 +70,8 @@ type Config struct {
 	// Unplaced, if it is not empty, overrides Place: the nodes share all CPUs, and the text is recorded as the reason.
 	Unplaced string
 
-	Journal    *undo.Journal   // undo journal; records every change to the host before it is made
+	// Journal records every change to the host before it is made. If it is nil, [Up] creates one in Dir.
+	Journal    *undo.Journal
 	Emit       func(run.Event) // optional event callback; called from several goroutines, never concurrently
 	Seed       uint64          // random seed of network impairments
 	MTU        int             // MTU of all links; default 1500
@@ -153,9 +154,6 @@ func (c Config) withDefaults() (Config, error) {
 		errs = append(errs, errors.New("groups: cannot be combined with nodes, target or cache"))
 	}
 	errs = append(errs, validateGroups(c.Groups)...)
-	if c.Journal == nil {
-		errs = append(errs, errors.New("journal: missing"))
-	}
 	c.Disk = cmp.Or(c.Disk, DiskSlowFS)
 	if c.Disk != DiskSlowFS && c.Disk != DiskPlain && c.Disk != DiskAny {
 		errs = append(errs, fmt.Errorf("disk: %q is not one of %s, %s, %s", c.Disk, DiskSlowFS, DiskPlain, DiskAny))

@@ -58,7 +58,12 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 		punchHoles(filepath.Join(n.dir, "data"), !c.cfg.LeanDisk)
 	}
 	errs = append(errs, os.RemoveAll(filepath.Join(c.cfg.Dir, sharedBindsDir)))
-	errs = append(errs, c.cfg.Journal.UnwindTo(c.journalMark), c.releaseCPUs())
+	if c.ownsJournal {
+		errs = append(errs, c.cfg.Journal.Unwind())
+	} else {
+		errs = append(errs, c.cfg.Journal.UnwindTo(c.journalMark))
+	}
+	errs = append(errs, c.releaseCPUs())
 	if c.parentThread != nil {
 		c.parentThread.stop()
 	}

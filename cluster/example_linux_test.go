@@ -31,8 +31,12 @@ func Example() {
 		os.Exit(cluster.ReaperMain(os.Args[2:]))
 	}
 
+	dir, err := os.MkdirTemp("/var/tmp", "example") // for the nodes' logs and data
+	if err != nil {
+		log.Fatal(err)
+	}
 	ctx := context.Background()
-	c, err := cluster.Up(ctx, cluster.Config{ID: "example", Dir: "/var/tmp/example", Nodes: 3, Target: sleepTarget{}})
+	c, err := cluster.Up(ctx, cluster.Config{ID: "example", Dir: dir, Nodes: 3, Target: sleepTarget{}})
 	if err != nil {
 		log.Fatal(err)
 	}

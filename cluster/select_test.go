@@ -174,7 +174,7 @@ func TestAgreementRequiresReadyNodesThatFollowOneLeader(t *testing.T) {
 
 func TestConfigReportsAllInvalidFieldsAtOnce(t *testing.T) {
 	_, err := Config{ID: "A-b", Dir: "out", Nodes: 26, Disk: "ramdisk", Ready: -1}.withDefaults()
-	for _, part := range []string{"id: ", "dir: ", "nodes: 26 is not in 1..25", "target: missing", "journal: missing", "disk: ", "ready: "} {
+	for _, part := range []string{"id: ", "dir: ", "nodes: 26 is not in 1..25", "target: missing", "disk: ", "ready: "} {
 		if err == nil || !strings.Contains(err.Error(), part) {
 			t.Errorf("err = %v; want it to say %q", err, part)
 		}
