@@ -263,21 +263,33 @@ func waitUntil(t *testing.T, ctx context.Context, what string, ok func() bool) {
 func TestFailedClusterStartReportsTheCauseAndCleansUp(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct {
-		name   string
-		target Target
-		want   []string
+		name    string
+		target  Target
+		timeout time.Duration
+		want    []string
 	}{
 		{
 			"a target that crashes",
 			testTarget{args: []string{"crash"}},
+			time.Minute,
 			[]string{"exited before it was ready: exit code 3", "bad configuration: no such thing"},
 		},
-		{"a target that never gets ready", testTarget{args: []string{"sulk"}}, []string{"n1 is not ready", "not within 700ms", "waiting for a quorum that never comes"}},
-		{"a program that does not exist", missingProgramTarget{}, []string{"start n", "execute /usr/bin/no-such-program", "no such file"}},
+		{
+			"a target that never gets ready",
+			testTarget{args: []string{"sulk"}},
+			3 * time.Second, // includes building the sandboxes
+			[]string{"n1 is not ready", "not within 3s", "waiting for a quorum that never comes"},
+		},
+		{
+			"a program that does not exist",
+			missingProgramTarget{},
+			time.Minute,
+			[]string{"start n", "execute /usr/bin/no-such-program", "no such file"},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cfg, _ := testConfig(t, 2, tt.target)
-			cfg.Ready = 700 * time.Millisecond
+			cfg.Ready = tt.timeout
 			c, err := Up(t.Context(), cfg)
 			if c != nil || err == nil {
 				t.Fatalf("Up = %v, %v; want an error", c, err)

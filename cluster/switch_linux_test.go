@@ -210,7 +210,7 @@ func TestNetworkDelayAppliesInOneDirectionAndCanBeRemoved(t *testing.T) {
 	}
 	r.impair(t, 0, 1, wire.Impairment{})
 	if got := roundTripTimes(t, c, IP4(1), 20, 5*time.Second); len(got) != 20 || got[0] >= delay {
-		t.Errorf("after the heal: %d answers, least RTT %v", len(got), got[0])
+		t.Errorf("round-trip times after the heal: %v, want 20 with a minimum below %v", got, delay)
 	}
 	before, _ := r.Counters(0, 1)
 	roundTripTimes(t, c, IP4(1), 5, 5*time.Second)

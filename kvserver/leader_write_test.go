@@ -83,9 +83,12 @@ func TestWriteOutcomeIsUnknownWhenLeaderDiskFails(t *testing.T) {
 		t.Errorf("SET = %s, want UNKNOWN: the followers have it", got)
 	}
 	// Whether or not the next leader commits the entry, all nodes must reach the same state and keep serving.
-	next := k.waitForLeader()
-	nc := k.dial(next)
-	if got := nc.do("GET", "k"); got != `"1"` && got != `"2"` {
+	var got string
+	eventually(t, "read", func() bool { // the old leader may not have stepped down yet
+		got = k.dial(k.waitForLeader()).do("GET", "k")
+		return !strings.HasPrefix(got, "(error)")
+	})
+	if got != `"1"` && got != `"2"` {
 		t.Errorf("GET = %s, want the old value or the new one", got)
 	}
 	eventually(t, "write", func() bool { return k.dial(k.waitForLeader()).do("SET", "k", "3") == "OK" })

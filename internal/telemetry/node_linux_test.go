@@ -201,7 +201,7 @@ func TestNodeSourcesEmitMetricsForARealProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := collectSamples(t, 350*time.Millisecond, append(sources, h.Source())...)
+	got := collectSamples(t, 2*time.Second, append(sources, h.Source())...)
 	for source, names := range map[string][]string{
 		"n1 cgroup":  {"cpu_ns", "throttled_ns", "cpu_some_ns", "memory_bytes"},
 		"n1 io":      {"processes", "rchar_bytes", "write_calls"},
@@ -211,8 +211,7 @@ func TestNodeSourcesEmitMetricsForARealProcess(t *testing.T) {
 		"host host": {"busy_ns", "total_ns", "own_ns", "foreign_cpu", "loadavg", "cpus"},
 	} {
 		if len(got[source]) == 0 {
-			t.Errorf("no sample of %s", source)
-			continue
+			t.Fatalf("no sample of %s", source)
 		}
 		v := got[source][len(got[source])-1].Values
 		for _, name := range names {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"brownout/faults/internal/fault"
@@ -41,6 +42,10 @@ func (g *raisableMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, 
 }
 
 func TestFixesCanRaiseLimitMoveLeaderAndHealActiveFault(t *testing.T) {
+	synctest.Test(t, checkFixesOfAnActiveFault)
+}
+
+func checkFixesOfAnActiveFault(t *testing.T) {
 	o := &fixableEnv{fakeEnv: newFakeEnv()}
 	leader := ""
 	for _, st := range o.statuses {

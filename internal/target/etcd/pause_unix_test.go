@@ -7,5 +7,11 @@ import (
 	"syscall"
 )
 
-// pauseProcess stops a process with SIGSTOP.
-func pauseProcess(p *os.Process) error { return p.Signal(syscall.SIGSTOP) }
+// pauseProcess sends SIGSTOP to a child process, and waits until all its threads have stopped.
+func pauseProcess(p *os.Process) error {
+	if err := p.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	_, err := syscall.Wait4(p.Pid, nil, syscall.WUNTRACED, nil)
+	return err
+}

@@ -165,9 +165,17 @@ func TestLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 }
 
 func TestCanceledLoadStillWritesItsHistory(t *testing.T) {
-	_, g, spec := startInNamespace(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
+	s, g, spec := startInNamespace(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
+	go func() { // cancels the load once it is under way
+		defer cancel()
+		for received := 0; received < 200 && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+			s.mu.Lock()
+			received = len(s.receivedCommands)
+			s.mu.Unlock()
+		}
+	}()
 	spec.Zero, spec.Rate, spec.End = clock.Raw(), 500, time.Hour
 	rep, err := g.Run(ctx, spec)
 	if err != nil || rep.OK == 0 {
