@@ -16,11 +16,14 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
+// maxActions is the maximum number of entries in timeline.actions.
 const maxActions = 1000
 
-// Action is one entry of the timeline's actions. Its Kind is one of the names in [plan.ActionKinds].
+// An Action is an operator action in the timeline, such as adding a member or restarting a node. Its Kind is one of the
+// names in [plan.ActionKinds]. It has the same fields as a [Fix].
 type Action = Fix
 
+// actionsSpec returns the spec that decodes the list timeline.actions into t.Actions.
 func actionsSpec(t *Timeline) *spec {
 	return &spec{doc: "operator actions; they run one at a time", maxItems: maxActions, item: func(int) *spec {
 		t.Actions = append(t.Actions, Action{})
@@ -32,8 +35,9 @@ func actionsSpec(t *Timeline) *spec {
 	}}
 }
 
-// commandFields returns the fields of an action kind that hold commands. inTargetActions is true for an entry of
-// target.actions and false for an entry of the timeline. commands returns the value in which the fields are stored.
+// commandFields returns the YAML fields that hold the commands of an action of the given kind. inTargetActions is true
+// for an entry of target.actions and false for an entry of the timeline. commands returns the struct in which the
+// decoded commands are stored.
 func commandFields(kind string, inTargetActions bool, commands func() *plan.Commands) (fields []field) {
 	run := scriptSpec("command to run in the node's sandbox", "mystore-cli compact",
 		func() *[]string { return &commands().Run })
@@ -60,7 +64,7 @@ func commandFields(kind string, inTargetActions bool, commands func() *plan.Comm
 	return nil
 }
 
-// targetActionsSpec returns the spec of target.actions.
+// targetActionsSpec returns the spec that decodes target.actions, which maps action kinds to the user's commands.
 func targetActionsSpec(t *Target) *spec {
 	sp := &spec{
 		doc: "commands that perform operator actions; {node.name} and {node.ip} name the node that is added, " +
@@ -90,10 +94,11 @@ func targetActionsSpec(t *Target) *spec {
 	return sp
 }
 
-// length returns the planned length of an action.
+// actionLength returns the planned duration of an action: f.For, or the default if f.For is 0.
 func (f Fix) length() time.Duration { return cmp.Or(f.For, plan.ActionLength) }
 
-// resolveActions returns the plan's actions with their repetitions. Their times count from the start of the run.
+// resolveActions converts the timeline's actions to their plan form, and adds their repetitions. The times in the
+// result count from the start of the run.
 func (s *Scenario) resolveActions(baselineEnd time.Duration) (out []plan.Action) {
 	for i := range s.Timeline.Actions {
 		a := s.resolveFix(&s.Timeline.Actions[i], baselineEnd)
@@ -125,8 +130,8 @@ func (t *Timeline) actionsAndFixes() (all []*Fix) {
 	return all
 }
 
-// layout returns the target's nodes, including those that the timeline adds. added maps each member.add that creates a
-// node to the name of that node.
+// layoutWithAddedNodes returns the target's nodes, including the nodes that the timeline adds. added maps each
+// member.add action that creates a node to the name of that node.
 func (s *Scenario) layout() (nodes plan.Layout, added map[*Fix]string) {
 	t := s.Target.toPlan()
 	nodes = t.Layout()
@@ -143,14 +148,14 @@ func (s *Scenario) layout() (nodes plan.Layout, added map[*Fix]string) {
 	return nodes, added
 }
 
-// newNodes maps each member.add that creates a node to the name of that node.
+// addedNodeNames maps each member.add action that creates a node to the name of that node.
 func (s *Scenario) newNodes() map[*Fix]string {
 	_, added := s.layout()
 	return added
 }
 
-// selectorCluster returns the cluster that the timeline's selectors are validated against. It includes the nodes that
-// the timeline adds.
+// selectorCluster returns the description of the cluster against which the timeline's node selectors are validated. It
+// includes the nodes that the timeline adds.
 func (s *Scenario) selectorCluster() selector.Cluster {
 	nodes, _ := s.layout()
 	return selector.Cluster{Nodes: nodes, Shards: s.Target.toPlan().Shards()}
@@ -176,7 +181,7 @@ func (s *Scenario) actionProblems() (out []problem) {
 	return out
 }
 
-// prefixPaths puts path in front of the path of each problem, in place, and returns problems.
+// prefixProblemPaths prepends path to the field path of each problem, in place, and returns problems.
 func prefixPaths(path string, problems []problem) []problem {
 	for i, p := range problems {
 		problems[i].path = strings.TrimSuffix(joinPath(path, p.path), ".")
@@ -184,8 +189,8 @@ func prefixPaths(path string, problems []problem) []problem {
 	return problems
 }
 
-// validateAction validates an action, or a fix whose kind is also an action kind. The paths of the problems are
-// relative to the kind's mapping.
+// validateAction validates an action, or a fix whose kind is also an action kind. The paths of the returned problems
+// are relative to the YAML mapping under the kind's name.
 func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 	reject := func(name, hint, format string, a ...any) {
 		out = append(out, problem{
@@ -227,7 +232,8 @@ func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 	return slices.Concat(out, s.validateCommands(k.Name, f.Commands), s.validateMembers(f, on))
 }
 
-// validateMembers checks an action against the cluster membership that results from the earlier actions and fixes.
+// validateMembership checks an action against the cluster membership that results from the earlier actions and fixes.
+// on is the action's node selector.
 func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 	reject := func(name, hint, format string, a ...any) []problem {
 		return []problem{{path: name, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: clusterPaths}}
@@ -291,7 +297,7 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 		}
 	case plan.MemberAdd:
 		const hint = "name a node that an earlier member.remove removes"
-		// the cache does not count toward maxNodes
+		// A cache node does not count toward maxNodes.
 		counted := in.Nodes.Where(func(n plan.Node) bool { return n.Serves || !n.Shorthand })
 		switch {
 		case (added[f] != "" || on == "") && len(counted) > maxNodes:

@@ -17,6 +17,7 @@ func scenarioWithActions(target, actions string) []byte {
 	return fmt.Appendf(nil, text, target, actions)
 }
 
+// execTarget is the YAML of a target that runs a user's program.
 const execTarget = "kind: exec, command: store, port: 7000, client: redis"
 
 func TestResolveActions(t *testing.T) {

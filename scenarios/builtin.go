@@ -12,7 +12,7 @@ import (
 //go:embed builtin
 var builtinFS embed.FS
 
-// An Entry is one built-in scenario.
+// An Entry describes one built-in scenario in a listing.
 type Entry struct {
 	Name    string   `json:"name"`
 	Summary string   `json:"summary"`        // one-line description
@@ -22,30 +22,33 @@ type Entry struct {
 
 // Name prefixes and subdirectories of related scenarios. For example, bug-NAME is stored in bugs/NAME.yaml.
 const (
-	bugPrefix    = "bug-" // scenarios that test brownout itself by finding a planted bug
-	bugDir       = "bugs/"
-	lessonPrefix = "lesson-" // scenarios that show a cause of slowness, its diagnosis and a fix
+	bugPrefix = "bug-" // Scenarios with this prefix test brownout itself: it must find a deliberately planted bug.
+	bugDir    = "bugs/"
+	// Scenarios with this prefix are the tutorials of `brownout learn`. Each shows a cause of slowness, its diagnosis
+	// and a fix.
+	lessonPrefix = "lesson-"
 	lessonDir    = "culprits/"
-	faultFreeDir = "plain/" // scenarios without faults, which no List function returns
+	faultFreeDir = "plain/" // This directory holds the scenarios without faults. No List function returns them.
 )
 
-// Steady is the name of the default scenario of `brownout compare`.
+// Steady is the name of the built-in scenario, without faults, that `brownout compare` runs by default.
 const Steady = "steady"
 
-// Hunted is the name of the built-in scenario whose target and load `brownout hunt` and `brownout crashtest` use by
-// default.
+// Hunted is the name of the built-in scenario that supplies the default target and load for `brownout hunt` (a
+// randomized search for bugs) and `brownout crashtest`.
 const Hunted = "hunt"
 
 // List returns the general built-in scenarios: "quickstart" and "everything" first, then the others sorted by name.
 func List() []Entry { return entriesForNames(builtinNames()) }
 
-// ListBugs returns the scenarios that find planted bugs, sorted by name.
+// ListBugs returns the built-in scenarios that must find a deliberately planted bug, sorted by name.
 func ListBugs() []Entry { return listDir(bugDir, bugPrefix) }
 
-// ListLessons returns the scenarios of `brownout learn`, sorted by name.
+// ListLessons returns the tutorial scenarios that `brownout learn` runs, sorted by name.
 func ListLessons() []Entry { return listDir(lessonDir, lessonPrefix) }
 
-// listDir returns the built-in scenarios in the subdirectory dir. Their names start with prefix.
+// listDir returns the built-in scenarios in the subdirectory dir. The name of each is prefix plus its file name without
+// the extension.
 func listDir(dir, prefix string) []Entry {
 	files, _ := fs.Glob(builtinFS, "builtin/"+dir+"*.yaml") // Glob fails only for a malformed pattern
 	for i := range files {

@@ -10,6 +10,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// issueScenarioPattern matches the names of the built-in scenarios that reproduce a known issue of a real store.
 var issueScenarioPattern = regexp.MustCompile(`^sentinel-|^redis-lock-|^(etcd|nats|redis)-\d+(-[a-z]+)?$` +
 	`|^(galera|mariadb|postgresql)-|^(etcd|redis|zookeeper)-(directory|first|zeros)-|^nats-(new|endless)-`)
 
@@ -41,7 +42,8 @@ func TestBuiltInScenariosResolveAndFollowConventions(t *testing.T) {
 			longest = 35 * time.Second
 		}
 		musts := []string{"linearizable", "no acknowledged write is lost", "recover"}
-		// such a scenario needs a specific store version and relies on its workload's checks
+		// A scenario that reproduces a known issue needs a specific version of the store, and relies on the checks of
+		// its workload. It may take longer, and need not have the standard expectations.
 		if issueScenarioPattern.MatchString(e.Name) {
 			longest, musts = time.Minute, nil
 		}
@@ -55,7 +57,7 @@ func TestBuiltInScenariosResolveAndFollowConventions(t *testing.T) {
 				t.Errorf("%s does not expect %q", e.Name, must)
 			}
 		}
-		// read the original file, because Load drops the comments of a scenario that extends another
+		// Read the original file, because Load drops the comments of a scenario that extends another scenario.
 		src, _ := Get(e.Name)
 		if lines := strings.Count(string(src), "\n# ") + 1; lines < 3 {
 			t.Errorf("%s explains itself in %d lines", e.Name, lines)
@@ -63,9 +65,9 @@ func TestBuiltInScenariosResolveAndFollowConventions(t *testing.T) {
 	}
 }
 
-// TestEveryFaultKindHasABuiltInScenario checks that each fault kind is the only fault of some built-in scenario, apart
-// from a process.restart that exposes the nodes to it. It also checks that a scenario whose name ends in a role selects
-// that role.
+// TestEveryFaultKindHasABuiltInScenario checks that each fault kind is the only fault of some built-in scenario. The
+// scenario may also have a process.restart, which exposes the nodes to that fault. The test also checks that a scenario
+// whose name ends in -leader or -follower selects nodes with that role.
 func TestEveryFaultKindHasABuiltInScenario(t *testing.T) {
 	shown := map[string]bool{}
 	for _, e := range List() {

@@ -11,33 +11,40 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// A spec describes the allowed content at one path of a scenario: fields, list items or a scalar. The decoder, the
-// overrides and the JSON schema all walk the same specs.
+// A spec describes which YAML is allowed at one path of a scenario file (a mapping, a list or a scalar), and where the
+// decoded values are stored. The decoder, the --set overrides and the JSON schema all use the same specs.
 type spec struct {
-	doc            string
-	fields         []field               // fields of a mapping
-	oneOf          []string              // names of fields of which a mapping must have exactly one
-	oneOfNoun      string                // what error messages call a field of oneOf, such as "fault"
-	validatedOneOf []string              // like oneOf, but enforced by validation instead of the decoder
-	item           func(i int) *spec     // returns the spec of item i of a list
-	maxItems       int                   // maximum number of items in a list
-	leaf           *leaf                 // parser of a scalar; if fields is set too, the scalar is a shorthand for the mapping
-	beforeDecode   func(n *yamldoc.Node) // called with the node before the node is decoded
-	// afterDecode is called after a mapping is decoded, to process values that depend on several fields. On an error it
-	// returns the name of the invalid field.
+	// doc is the description of the value in the JSON schema.
+	doc       string
+	fields    []field  // the allowed fields, if the value may be a mapping
+	oneOf     []string // names of the fields of which a mapping must have exactly one
+	oneOfNoun string   // what error messages call a field of oneOf, such as "fault"
+	// oneOfCheckedByValidation is like oneOf, but validation enforces the rule instead of the decoder.
+	validatedOneOf []string
+	item           func(i int) *spec // returns the spec of item i, if the value may be a list
+	maxItems       int               // maximum number of items in a list
+	// scalar parses the value if it is a scalar. If fields is also set, a scalar is a shorthand for the mapping.
+	leaf         *leaf
+	beforeDecode func(n *yamldoc.Node) // optional hook that is called before the YAML node is decoded
+	// afterDecode is an optional hook that is called after a mapping is decoded, to process values that depend on
+	// several fields. On an error it returns the name of the invalid field.
 	afterDecode func() (string, error)
 	// rejectedKeys maps keys that users often write, but that are not fields of this mapping, to their error messages.
 	rejectedKeys map[string]string
-	valueForKey  func(key string) *spec // returns the spec of a value in a mapping whose keys the user chooses
-	otherForms   []*spec                // further forms that the schema accepts, because it cannot know which form applies
-	optionalWith string                 // name of another field whose presence makes this required field optional
+	// specForKey returns the spec of the value under key, for a mapping whose keys the user chooses.
+	valueForKey func(key string) *spec
+	// extraSchemaForms lists alternative specs that only the JSON schema uses. The schema accepts all of them, because
+	// it cannot know which alternative applies.
+	otherForms []*spec
+	// optionalWithField names a sibling field. If the sibling is present, this required field may be omitted.
+	optionalWith string
 
 	keyCorrections map[string][]correction // corrections to try for each key of rejectedKeys
 
-	schemaAcceptsAny bool // the schema accepts any value
-	ignoreCase       bool // the field names of this mapping may be in any letter case
-	// validatedLater marks a required field whose absence is reported by validation instead of the decoder, with a
-	// remedy that fits the target.
+	schemaAcceptsAny bool // whether the JSON schema accepts any value here
+	ignoreCase       bool // whether the field names of this mapping may be in any letter case
+	// absenceCheckedByValidation marks a required field whose absence is reported by validation instead of the decoder.
+	// Validation can suggest a value that fits the target.
 	validatedLater bool
 }
 
@@ -48,14 +55,15 @@ type field struct {
 	spec     *spec
 }
 
-// A leaf describes a scalar value and how to parse it.
+// A scalarSpec describes a scalar YAML value and how to parse it.
 type leaf struct {
+	// example is a valid value, which is shown in hints and in the JSON schema.
 	example  string
 	enum     []string // allowed values; empty if the value is not an enumeration
-	pattern  string   // regular expression for the schema; "" accepts any text
-	isNumber bool     // the schema also accepts an unquoted number
-	isBool   bool     // the value is true or false
-	minValue int64    // minValue and maxValue are the schema's bounds for a number.
+	pattern  string   // regular expression for the JSON schema; "" accepts any text
+	isNumber bool     // whether the JSON schema also accepts an unquoted number
+	isBool   bool     // whether the value must be true or false
+	minValue int64    // minValue and maxValue are the bounds of a number in the JSON schema.
 	maxValue int64
 	// set parses text and stores the value.
 	set func(text string) error
@@ -66,6 +74,7 @@ type leaf struct {
 	separators []string
 }
 
+// findField returns the field with the given name, or nil if s has no such field.
 func (s *spec) field(name string) *field {
 	for i := range s.fields {
 		if s.fields[i].name == name {
@@ -83,7 +92,7 @@ func (s *spec) fieldNames() []string {
 	return names
 }
 
-// expected describes the allowed content, for error messages.
+// describeExpected returns a description of the content that s allows, for error messages.
 func (s *spec) expected() string {
 	switch {
 	case s.leaf != nil && len(s.fields) > 0:
@@ -98,7 +107,7 @@ func (s *spec) expected() string {
 	return "fields: " + strings.Join(s.fieldNames(), ", ")
 }
 
-// A sourceSpan is the position and width of a node in the file.
+// A sourceSpan is the position of a YAML node in the file, and the node's width in characters.
 type sourceSpan struct {
 	at    yamldoc.Position
 	width int
@@ -106,9 +115,11 @@ type sourceSpan struct {
 
 // A decoder fills a scenario from YAML nodes and collects all errors.
 type decoder struct {
-	// spans has the position of each decoded node, by path.
-	spans       map[string]sourceSpan
-	failed      []string // paths that could not be decoded; problems that depend on them are not reported
+	// spans maps the path of each decoded YAML node to its position in the file.
+	spans map[string]sourceSpan
+	// failedPaths lists the paths that could not be decoded. Validation errors that depend on these paths are not
+	// reported.
+	failed      []string
 	errs        []*Error
 	corrections map[string]correctionSet // candidate corrections, by the path of the error
 	enclosing   []mappingRef             // mappings around the node that is being decoded, outermost first
@@ -118,10 +129,10 @@ type decoder struct {
 type mappingRef struct {
 	spec *spec
 	path string
-	node *yamldoc.Node // nil unless the mapping is being decoded
+	node *yamldoc.Node // the mapping's YAML node; nil unless the mapping is being decoded
 }
 
-// fail records an error at the given position and marks path as failed.
+// addError records an error at the given position, and adds path to d.failedPaths. It returns the new error.
 func (d *decoder) fail(path string, at yamldoc.Position, width int, msg, hint string) *Error {
 	e := &Error{Path: path, Line: at.Line, Col: at.Col, Width: width, Msg: msg, Hint: hint}
 	d.failed = append(d.failed, path)
@@ -135,7 +146,7 @@ func (d *decoder) decodeFailed(path string) bool {
 		func(f string) bool { return f == path || isUnder(f, path) || isUnder(path, f) })
 }
 
-// isUnder reports whether path is a descendant of the path top.
+// isDescendantPath reports whether path is below the path ancestor, as a.b and a[0] are below a.
 func isUnder(path, top string) bool {
 	rest, ok := strings.CutPrefix(path, top)
 	return ok && (top == "" || strings.HasPrefix(rest, ".") || strings.HasPrefix(rest, "["))
@@ -179,7 +190,9 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 		if err := s.leaf.parse(text); err != nil {
 			p := problemAt(path, err)
 			d.fail(path, n.At, n.Width(), p.msg, p.hint).suggestion = p.suggestion
-			if s.leaf.enum != nil { // the words are only shorthands, so the value may be meant for one of the fields
+			// The allowed words are only shorthands for a mapping, so the user may have meant the value for one of the
+			// mapping's fields.
+			if s.leaf.enum != nil {
 				d.offerShapeCorrections(n, s, path)
 			}
 		}
@@ -196,7 +209,7 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 }
 
 // runAfterDecode calls s.afterDecode. It reports the resulting error only if the fields of the mapping decoded without
-// errors, because the error may otherwise be a consequence of theirs.
+// errors, because the error may otherwise be a consequence of an invalid field.
 func (d *decoder) runAfterDecode(s *spec, path string, fieldsValid bool) {
 	name, err := s.afterDecode()
 	if err == nil {
@@ -210,7 +223,7 @@ func (d *decoder) runAfterDecode(s *spec, path string, fieldsValid bool) {
 	}
 }
 
-// lastName returns the last field name of a path, for error messages.
+// lastFieldName returns the last field name of a path, for error messages.
 func lastName(path string) string {
 	if path == "" {
 		return "the scenario"
@@ -249,12 +262,13 @@ type hintedError struct{ msg, hint string }
 
 func (h *hintedError) Error() string { return h.msg }
 
+// decodeMapping decodes the entries of the mapping n, and records errors for unknown, duplicate and missing fields.
 func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 	d.enclosing = append(d.enclosing, mappingRef{s, path, n})
 	defer func() { d.enclosing = d.enclosing[:len(d.enclosing)-1] }()
 	for _, e := range n.Keys {
 		if in := s.siblingWithField(n, e.Key); in != "" {
-			// the key is one level too high, so do not also report it as missing
+			// The user wrote the key one level too high. Do not also report it as missing from the nested mapping.
 			d.failed = append(d.failed, joinPath(joinPath(path, in), e.Key))
 		}
 	}
@@ -262,7 +276,7 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 	for i, e := range n.Keys {
 		f := s.field(e.Key)
 		if f == nil {
-			// an unquoted comma has split a value, as in {on: n1,n2}
+			// Detect a value that YAML has split at an unquoted comma, as in {on: n1,n2}.
 			if i > 0 && n.Flow && e.Value.Kind == yamldoc.Null && n.Keys[i-1].Value.Kind == yamldoc.Scalar {
 				if prev := n.Keys[i-1]; !isSplitNumber(prev, e) {
 					d.fail(joinPath(path, e.Key), e.At, len([]rune(e.Key)),
@@ -291,7 +305,8 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 		if e.Value.Kind == yamldoc.Null { // the value is absent, so errors point at the key
 			e.Value = &yamldoc.Node{Kind: yamldoc.Null, At: e.At}
 		}
-		// rejoin a number that YAML split, as in {rate: 1,000/s}, because an error about "1" would mislead
+		// Rejoin a number that YAML has split at a comma, as in {rate: 1,000/s}. An error about the value "1" would be
+		// misleading.
 		if n.Flow && i+1 < len(n.Keys) && isSplitNumber(e, n.Keys[i+1]) {
 			whole := *e.Value
 			whole.Text += "," + n.Keys[i+1].Key
@@ -320,8 +335,9 @@ func isSplitNumber(e, next yamldoc.Entry) bool {
 		next.At == yamldoc.Position{Line: e.Value.At.Line, Col: e.Value.At.Col + len(e.Value.Raw) + 1}
 }
 
-// siblingWithField returns the name of the entry of n that key belongs in, for a key that is written one level too
-// high. It returns "" if key is a field of s, or if no entry of n has such a field.
+// siblingWithField finds the right place for a key that is written one level too high in the mapping n. It returns the
+// name of the nested mapping of n that has a field called key. It returns "" if key is a field of s, or if no nested
+// mapping has such a field.
 func (s *spec) siblingWithField(n *yamldoc.Node, key string) string {
 	if s.field(key) != nil {
 		return ""
@@ -334,7 +350,7 @@ func (s *spec) siblingWithField(n *yamldoc.Node, key string) string {
 	return ""
 }
 
-// nextName returns the first field name in path after the prefix top.
+// firstFieldNameAfter returns the first field name that follows prefix in path.
 func nextName(top, path string) string {
 	rest := strings.TrimPrefix(strings.TrimPrefix(path, top), ".")
 	for _, kind := range slices.Concat(faultKindNames(), fixNames()) { // the names of fault and fix kinds contain a dot

@@ -8,14 +8,14 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Defaults of key distributions, of a profile and of a sweep.
+// Default values for key distributions, fault intensity profiles and parameter sweeps.
 const (
 	defaultZipf       = 0.99
 	defaultHotPercent = 90  // percent of the operations that use the hot key
-	defaultDuty       = 0.5 // share of each flap period at full intensity
-	defaultMinRepeats = 3   // minimum number of runs per setting of a sweep
+	defaultDuty       = 0.5 // fraction of each on/off period during which the fault is on
+	defaultMinRepeats = 3   // minimum number of runs for each combination of values in a sweep
 	defaultMaxRepeats = 10
-	defaultRetries    = 2 // retries of an inconclusive run of a sweep
+	defaultRetries    = 2 // how often a sweep retries an inconclusive run
 )
 
 // withDefaults returns s with every zero field set to its default.
@@ -38,7 +38,7 @@ func (s Scenario) withDefaults() Scenario {
 		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, defaultZipf)
 	}
 	if w.Kind == catalog.Default {
-		w.Kind = "" // plans omit the default kind, for compatibility with older plans
+		w.Kind = "" // A plan omits the default workload kind, for compatibility with older plans.
 	}
 	if len(w.Mix) == 0 {
 		k, _ := target.Named(s.Target.protocol())

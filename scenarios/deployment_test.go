@@ -9,6 +9,7 @@ import (
 )
 
 const (
+	// scenarioTemplate is a scenario file with placeholders for the fields of its target and of its only fault.
 	deploymentTemplate = "version: 1\nname: d\ntarget: {%s}\ntimeline: {baseline: 1s, faults: [{at: 0s, %s}]}\n"
 	execRedisTarget    = "kind: exec, nodes: 6, port: 6379, client: redis, command: redis-server, "
 	killFault          = "for: 1s, process.kill: {on: n1}"

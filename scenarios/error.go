@@ -9,15 +9,15 @@ import (
 	"brownout/internal/testbed"
 )
 
-// maxErrors is the maximum number of errors that are printed for one file.
+// maxPrintedErrors is the maximum number of errors that are printed for one file.
 const maxErrors = 20
 
 // An Error is a problem in a scenario, with its position.
 type Error struct {
 	File    string // file name; "" for a Go literal; "--set PATH=VALUE" for an override
 	Path    string // field path, such as timeline.faults[0].for
-	Line    int    // line number from 1; 0 if the error has no position
-	Col     int    // column from 1, in characters
+	Line    int    // 1-based line number; 0 if the error has no position
+	Col     int    // 1-based column, counted in characters
 	Width   int    // length of the offending text in characters, at least 1
 	Excerpt string // source lines with a caret under the error; may be empty
 	Msg     string // description of the problem
@@ -25,7 +25,7 @@ type Error struct {
 	Hint    string // suggested fix; may be empty
 	Err     error  // underlying error, if the cause is outside the scenario
 
-	suggestion *suggestion // the replacements that Msg or Hint proposes, if any
+	suggestion *suggestion // the replacement values that Msg or Hint proposes; nil if there are none
 }
 
 // Values of [Error.Code].
@@ -102,10 +102,10 @@ func (e Errors) Unwrap() []error {
 	return out
 }
 
-// excerptWidth is the maximum number of characters that an excerpt shows of a line.
+// maxExcerptRunes is the maximum number of characters of a source line that an error message shows.
 const excerptWidth = 100
 
-// excerpt returns the given source line, the line before it, and carets under the error. userLine converts a line
+// formatExcerpt returns the given source line, the line before it, and carets under the error. userLine converts a line
 // number to the number that is printed.
 func excerpt(lines []string, userLine func(line int) int, line, col, width int) string {
 	if line < 1 || line > len(lines) || strings.TrimSpace(lines[line-1]) == "" {
@@ -125,8 +125,8 @@ func excerpt(lines []string, userLine func(line int) int, line, col, width int) 
 	return b.String()
 }
 
-// printableWindow returns at most excerptWidth characters of line, starting at index from, with secrets masked. It
-// replaces tabs and unprintable characters, which could misalign the carets or control the terminal.
+// printableSubstring returns at most maxExcerptRunes characters of line, starting at index from, with secrets masked.
+// It replaces tabs and unprintable characters, which could misalign the carets or control the terminal.
 func printableWindow(line string, from int) string {
 	runes := []rune(secret.MaskSource(line))
 	if from >= len(runes) {
@@ -143,5 +143,5 @@ func printableWindow(line string, from int) string {
 	return string(runes)
 }
 
-// A TargetError reports that a target cannot be run. Nothing has been created yet.
+// A TargetError reports that the system under test cannot be run. It is returned before the run has created anything.
 type TargetError = testbed.TargetError

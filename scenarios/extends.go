@@ -19,19 +19,21 @@ import (
 // maxExtends is the maximum length of a chain of files that extend each other.
 const maxExtends = 16
 
-// A parent is a file that a document extends. Its line numbers continue after those of the preceding files in the
-// chain, so that a line number alone identifies the file.
+// A parentFile is a file that a scenario inherits from through its extends field. Its line numbers continue after the
+// last line of the preceding file in the chain of extends, so that a line number alone identifies the file.
 type parent struct {
 	*document
 	lineOffset int // total number of lines in the preceding files
 }
 
-// openDocument parses a scenario or sweep file and resolves its aliases, extends and variables.
+// openDocument parses a scenario or sweep file. It expands YAML aliases, merges in the files that the file extends, and
+// substitutes environment variables.
 func openDocument(src []byte, name string) (*document, Errors) {
 	return (&document{name: name, text: yamldoc.Normalize(src)}).parseAndExpand()
 }
 
-// parseAndExpand parses doc.text and resolves its aliases, extends and variables.
+// parseAndExpand parses doc.text. It expands YAML aliases, merges in the files that the text extends, and substitutes
+// environment variables.
 func (doc *document) parseAndExpand() (*document, Errors) {
 	if err := doc.parseText(); err != nil {
 		return nil, Errors{doc.yamlError(err)}
@@ -50,7 +52,8 @@ func (doc *document) parseAndExpand() (*document, Errors) {
 	if err := doc.inherit(doc.root, []string{doc.name}); err != nil {
 		return nil, Errors{err}
 	}
-	doc.treeDiffers = doc.treeDiffers || len(doc.root.Keys) != keys // inherit has removed x- blocks
+	// The number of keys also changes if mergeParent has removed top-level keys that start with "x-".
+	doc.treeDiffers = doc.treeDiffers || len(doc.root.Keys) != keys
 	if errs := doc.substituteVariables(); errs != nil {
 		return nil, errs
 	}
@@ -60,8 +63,9 @@ func (doc *document) parseAndExpand() (*document, Errors) {
 	return doc, nil
 }
 
-// inherit removes the x- blocks from root and merges in the file that root extends. chain lists the files read so far;
-// root is the tree of the last one.
+// mergeParent merges into root the file that root extends. It also removes the top-level keys that start with "x-",
+// which only hold YAML anchors. chain lists the files that have been read so far, and root is the YAML tree of the last
+// file in chain.
 func (doc *document) inherit(root *yamldoc.Node, chain []string) *Error {
 	root.Keys = slices.DeleteFunc(root.Keys, func(e yamldoc.Entry) bool { return strings.HasPrefix(e.Key, "x-") })
 	i := slices.IndexFunc(root.Keys, func(e yamldoc.Entry) bool { return e.Key == "extends" })
@@ -97,7 +101,8 @@ func (doc *document) inherit(root *yamldoc.Node, chain []string) *Error {
 	return nil
 }
 
-// readParent reads the built-in scenario or the file that the last file of chain extends.
+// readParent reads the built-in scenario or the file that the last file of chain extends. extendsValue is the value of
+// that file's extends field.
 func readParent(written string, chain []string) (name string, src []byte, err error) {
 	if name, err = expandVariables(written); err != nil {
 		return "", nil, err
@@ -133,11 +138,12 @@ func readParent(written string, chain []string) (name string, src []byte, err er
 	return name, src, err
 }
 
-// unmergedPaths lists the mappings whose fields make sense only together. A child's mapping replaces its parent's as a
-// whole.
+// pathsReplacedWhole lists the mappings whose fields make sense only together. If a file extends another file, such a
+// mapping replaces the inherited mapping as a whole instead of being merged with it.
 var unmergedPaths = []string{"workload.mix", "target.ready", "target.leader", "vary"}
 
-// scriptPaths lists the commands whose text may use shell syntax, and the commands of the readiness and leader probes.
+// scriptFieldPaths lists the fields that hold a command that may use shell syntax, and the fields that hold the
+// commands of the readiness and leader probes.
 var scriptPaths = []string{
 	"target.init", "target.setup", "target.setup.command",
 	"target.ready.command", "target.ready.shell", "target.leader.command", "target.leader.shell",
@@ -162,7 +168,7 @@ func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 		at := slices.IndexFunc(out.Keys, func(o yamldoc.Entry) bool { return o.Key == e.Key })
 		switch {
 		case child.Entry(e.Key) != &child.Keys[i] || (at < 0 && e.Value.Kind != yamldoc.Null):
-			// a duplicate key is kept, so that the decoder reports it
+			// A duplicate key is appended too, so that the decoder reports it.
 			out.Keys = append(out.Keys, e)
 		case at >= 0 && e.Value.Kind == yamldoc.Null:
 			out.Keys = slices.Delete(out.Keys, at, at+1)
@@ -202,7 +208,7 @@ func isSuperseded(base, child *yamldoc.Node, path, key string) bool {
 	switch path {
 	case "":
 		return key == "description" && child.Entry("name") != nil
-	case "target": // a target of another kind inherits only nodes and disk
+	case "target": // If the child changes the target's kind, it inherits only the fields nodes and disk.
 		kind := value(child, "kind")
 		return key != "nodes" && key != "disk" && kind != "" && kind != cmp.Or(value(base, "kind"), target.Default)
 	case "workload.load":
@@ -212,7 +218,8 @@ func isSuperseded(base, child *yamldoc.Node, path, key string) bool {
 	return false
 }
 
-// origin returns the file that a line belongs to and the line's number in that file.
+// fileOfLine converts a line number of the merged YAML tree to the file that contains the line, and to the line's
+// number in that file.
 func (doc *document) origin(line int) (*document, int) {
 	for _, p := range slices.Backward(doc.parents) {
 		if line > p.lineOffset {
@@ -222,9 +229,9 @@ func (doc *document) origin(line int) (*document, int) {
 	return doc, line
 }
 
-// rebasePaths rewrites relative file paths, which are relative to the file that contains them. Paths of traces become
-// absolute, so that the flattened source works in any directory. Paths of an exec target become relative to doc's
-// directory, because only a relative argument is mounted into the nodes.
+// rebasePaths rewrites the relative file paths in the merged tree, each of which is relative to the file in which it
+// was written. The paths of trace files become absolute, so that the merged scenario works in any directory. The paths
+// of an exec target become relative to doc's directory, because only a relative argument is mounted into the nodes.
 func (doc *document) rebasePaths() {
 	docDir, _ := filepath.Abs(filepath.Dir(doc.name))
 	eachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
@@ -261,7 +268,7 @@ func rebaseCommand(n, command *yamldoc.Node, dir string, rebase func(string) str
 		}
 		n.Kind = yamldoc.List
 		for _, w := range words {
-			// eachScalar visits the new items next
+			// The caller's forEachScalar visits the new items next, and thereby rebases each word.
 			n.Items = append(n.Items, &yamldoc.Node{At: n.At, Text: w, Variables: n.Variables})
 		}
 		return

@@ -32,10 +32,12 @@ func editedSmallScenario(pairs ...string) string {
 	return strings.NewReplacer(pairs...).Replace(smallScenario)
 }
 
+// smallScenarioFault is the only fault of smallScenario, as it is written there.
 const smallFault = "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}"
 
-// TestExtendsAliasesAndVariables checks that each file parses to the same scenario as its expanded equivalent, that the
-// schema accepts it, and that its stored source parses to the same scenario in another directory and environment.
+// The test checks that each file parses to the same scenario as its expanded equivalent, and that the JSON schema
+// accepts the file. It also checks that the source that Load returns parses to the same scenario in another directory
+// and with other environment variables.
 func TestExtendsAliasesAndVariables(t *testing.T) {
 	schema := decodedSchema(t)
 	const exec = "{kind: exec, command: %s, port: 1, client: redis, env: {A: '${RATE}'}, show: [%s]}"
@@ -238,8 +240,8 @@ func TestLoadClusterNeedsNoTimeline(t *testing.T) {
 	}
 }
 
-// FuzzFlatten checks that a valid file and its flattened source parse to the same scenario, and that every error has a
-// position.
+// FuzzFlatten checks that a valid file parses to the same scenario before and after its aliases, parent files and
+// variables are expanded. It also checks that every error has a position.
 func FuzzFlatten(f *testing.F) {
 	f.Add("extends: quickstart\nname: x\ntimeline: {baseline: ${UNSET:-1min}}\ndescription: \"$${a} " +
 		"\\t\\\"\"\ntags: [null1, 'no']")

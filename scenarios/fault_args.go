@@ -15,12 +15,14 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// placeholderFaultLength is the length with which a command-line fault is validated if it has no "for" argument.
+// placeholderFaultLength is the duration that validation assumes for a command-line fault that has no "for" argument.
 const placeholderFaultLength = time.Hour
 
 // ParseFault parses a fault from command-line arguments such as "on=leader", "add=20ms", "for=30s" and
-// "profile.flap=2s". It validates them as a scenario would for a cluster with the given nodes, shards and cache.
-// Without "for", End equals Start: the fault lasts until it is removed, or ends by itself if its kind is instant.
+// "profile.flap=2s". It applies the validation of scenario files, for a cluster with the given numbers of nodes and
+// shards. cache specifies whether the cluster has a downstream cache.
+//
+// Without "for", End equals Start: the fault lasts until it is removed, or ends by itself if its kind is instantaneous.
 func ParseFault(kind string, args []string, nodes, shards int, cache bool) (plan.Fault, error) {
 	t := plan.Target{Kind: target.Default, Nodes: nodes, Config: map[string]string{"shards": strconv.Itoa(shards)}}
 	if cache {
@@ -127,7 +129,8 @@ func (d *decoder) decodeTimeline(root *yamldoc.Node, t plan.Target) (*Scenario, 
 	return &full, d.errs
 }
 
-// needsLength reports whether a scenario file would require a "for" field for this fault.
+// requiresForField reports whether a scenario file would require a "for" field for a fault with this kind and these
+// arguments.
 func needsLength(kind string, args []string) bool {
 	k, ok := plan.KindNamed(kind)
 	if !ok || !k.Instant {
@@ -170,8 +173,10 @@ func commandLineError(kind string, err error) error {
 }
 
 var (
-	// fileField matches a YAML field and its value, which may be quoted or be a selector of several words.
-	fileField   = regexp.MustCompile(`\b([a-z_]+):( "[^"]*"| [^\s,"{}]+( pair\b| of (shard|key) [^\s,]+)?)?`)
+	// yamlFieldRegexp matches a YAML field and its value. The value may be quoted, or be a node selector of several
+	// words.
+	fileField = regexp.MustCompile(`\b([a-z_]+):( "[^"]*"| [^\s,"{}]+( pair\b| of (shard|key) [^\s,]+)?)?`)
+	// yamlProfileRegexp matches a profile field in YAML flow syntax, and captures the text between its braces.
 	fileProfile = regexp.MustCompile(`\bprofile: \{([^}]*)\}`)
 )
 

@@ -30,12 +30,13 @@ const (
 	maxRetries      = 10
 	maxKeys         = 1_000_000
 	maxValueBytes   = 1 << 20
-	maxRate         = 1_000_000
-	maxRunLength    = 24 * time.Hour
+	// maxRate is in operations per second.
+	maxRate      = 1_000_000
+	maxRunLength = 24 * time.Hour
 )
 
-// textSpec returns the spec of a non-empty string that is stored unchanged in v. If words is not empty, it lists the
-// allowed values.
+// textSpec returns a spec that stores a non-empty string unchanged in v. If allowed is not empty, the string must be
+// one of its elements.
 func textSpec(doc, example string, v *string, words ...string) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, enum: words, set: func(s string) error {
 		if s == "" {
@@ -46,13 +47,14 @@ func textSpec(doc, example string, v *string, words ...string) *spec {
 	}}}
 }
 
-// lowerCased makes the scalar spec sp convert its value to lower case, and returns sp.
+// withLowerCasing changes the scalar spec sp so that it converts its value to lower case, and returns sp.
 func lowerCased(sp *spec) *spec {
 	sp.leaf.normalize = strings.ToLower
 	return sp
 }
 
-// parsedSpec returns the spec of a scalar that is converted by parse and stored in v.
+// parsedSpec returns a spec that converts a scalar with parse and stores the result in v. pattern is the regular
+// expression for the JSON schema.
 func parsedSpec[T any](doc, example, pattern string, v *T, parse func(string) (T, error)) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, pattern: pattern, set: func(s string) error {
 		got, err := parse(s)
@@ -63,18 +65,20 @@ func parsedSpec[T any](doc, example, pattern string, v *T, parse func(string) (T
 	}}}
 }
 
+// sizeSpec returns a spec that converts a size such as 4KiB to bytes with parse, and stores the result in v.
 func sizeSpec(doc, example string, v *int64, parse func(string) (int64, error)) *spec {
 	sp := parsedSpec(doc, example, sizePattern, v, parse)
 	sp.leaf.normalize = quantity.AsSize
 	return sp
 }
 
+// durationSpec returns a spec that parses a duration such as 2s and stores it in v.
 func durationSpec(doc, example string, v *time.Duration) *spec {
 	return parsedSpec(doc, example, durationPattern, v, quantity.ParseDuration)
 }
 
-// intSpec returns the spec of an integer in the range [lo, hi]. format prints the value in the range error, as in "%d
-// nodes".
+// intSpec returns a spec that parses an integer in the range [lo, hi] and passes it to set. format is the format string
+// for the value in an out-of-range error, such as "%d nodes".
 func intSpec(doc, example, format string, lo, hi int64, set func(int)) *spec {
 	l := &leaf{example: example, isNumber: true, pattern: countPattern, minValue: lo, maxValue: hi}
 	l.set = func(s string) error {
@@ -94,7 +98,7 @@ func intSpec(doc, example, format string, lo, hi int64, set func(int)) *spec {
 	return &spec{doc: doc, leaf: l}
 }
 
-// scenarioSpec returns the spec of a whole scenario file. Decoding a file with it fills s.
+// scenarioSpec returns the spec of a whole scenario file. Decoding a file with this spec fills s.
 func scenarioSpec(s *Scenario) *spec {
 	return &spec{
 		doc: "A brownout scenario: which faults to inject, when, and what must hold.", rejectedKeys: sweepFieldErrors(),
@@ -103,7 +107,8 @@ func scenarioSpec(s *Scenario) *spec {
 			{"version", true, versionSpec()},
 			{"name", true, textSpec("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
 			{"extends", false, &spec{doc: "parent scenario: a built-in name, or a path from this file", leaf: &leaf{
-				// only an override gets here, because openDocument removes the file's extends field
+				// Only a --set override reaches this function, because openDocument removes the file's own extends
+				// field.
 				example: "quickstart", set: func(string) error {
 					return &hintedError{"extends cannot be overridden", "write extends: ${BASE:-base.yaml} in the file"}
 				},
@@ -145,6 +150,7 @@ func scenarioSpec(s *Scenario) *spec {
 	}
 }
 
+// tagsSpec returns a spec that decodes a list of tags, or a comma-separated string of tags, and drops duplicates.
 func tagsSpec(tags *[]string) *spec {
 	tag := &leaf{example: "disk", set: func(t string) error {
 		for name := range strings.SplitSeq(t, ",") {
@@ -159,6 +165,7 @@ func tagsSpec(tags *[]string) *spec {
 	return &spec{doc: "labels of the scenario, shown in reports", leaf: tag, item: item, maxItems: maxTags}
 }
 
+// versionSpec returns a spec that accepts only [Version] as the version of the file format.
 func versionSpec() *spec {
 	return &spec{doc: "version of the scenario format", leaf: &leaf{
 		example: strconv.Itoa(Version), isNumber: true, minValue: Version, maxValue: Version,
@@ -171,6 +178,7 @@ func versionSpec() *spec {
 	}}
 }
 
+// workloadSpec returns the spec that decodes a scenario's workload field into w.
 func workloadSpec(w *Workload) *spec {
 	l := &w.Load
 	load := &spec{doc: "offered load: open loop (a rate with Poisson arrivals) or closed loop", fields: []field{
@@ -247,12 +255,14 @@ func workloadSpec(w *Workload) *spec {
 	}, slices.Concat(workloadKindFields(w), httpFields(w), toolFields(w))...)}
 }
 
+// operationMixSpec returns a spec that decodes the percentage of each operation, such as {get: 50%, put: 50%}, into
+// mix. For an HTTP workload w, the keys are the names of its requests.
 func mixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
 	share := func(k string) *spec {
 		return parsedSpec("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
 			p, err := quantity.ParsePercent(t)
 			if e, ok := errors.AsType[*quantity.UnitError](err); ok && strings.Contains(e.Number, ".") {
-				e.Choices = e.Choices[:1] // in a mix, 0.5 can only mean 50%
+				e.Choices = e.Choices[:1] // In an operation mix, 0.5 can only mean 50%, so suggest only that.
 			}
 			if err == nil {
 				*mix = append(*mix, plan.Share{Kind: strings.ToLower(k), P: p / 100})
@@ -276,6 +286,7 @@ func mixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
 	return sp
 }
 
+// valueSizeSpec returns a spec that decodes the size of the values that clients write, and stores it in bytes.
 func valueSpec(doc string, bytes *int64) *spec {
 	return sizeSpec(doc, "256B", bytes, func(t string) (int64, error) {
 		v, err := quantity.ParseSize(t)
@@ -286,6 +297,7 @@ func valueSpec(doc string, bytes *int64) *spec {
 	})
 }
 
+// hotKeySpec returns a spec that decodes the percentage of the operations that use a single hot key.
 func hotSpec(k *Keys) *spec {
 	return &spec{
 		doc:  "share of the operations on one hot key; short for dist: hot 90%",
@@ -293,6 +305,8 @@ func hotSpec(k *Keys) *spec {
 	}
 }
 
+// setHotPercent parses the percentage of the operations that use the hot key. It selects the hot-key distribution,
+// unless a distribution other than uniform is already set.
 func (k *Keys) setHot(share string) error {
 	v, err := quantity.ParsePercent(share)
 	if err == nil && !(v > 0 && v <= 100) {
@@ -322,6 +336,7 @@ func parseCompression(t string) (float64, error) {
 	return v, nil
 }
 
+// keyCountSpec returns a spec that decodes a positive number of keys, such as 10k, into v.
 func countSpec(doc, example string, v *int64) *spec {
 	sp := parsedSpec(doc, example, countPattern, v, func(t string) (int64, error) {
 		n, err := quantity.ParseCount(t)
@@ -336,6 +351,7 @@ func countSpec(doc, example string, v *int64) *spec {
 	return sp
 }
 
+// keyDistributionSpec returns a spec that decodes a key distribution, such as "zipf 0.99" or "hot 90%", into k.
 func distSpec(k *Keys) *spec {
 	return &spec{doc: "key distribution: uniform (default), sequential, zipf with an exponent, " +
 		"or hot with the share of one key", leaf: &leaf{
@@ -369,6 +385,7 @@ func distSpec(k *Keys) *spec {
 	}}
 }
 
+// boolSpec returns a spec that parses a boolean and passes it to set.
 func boolSpec(doc string, set func(bool)) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: "true", enum: []string{"true", "false"}, isBool: true, set: func(t string) error {
 		set(t == "true")
@@ -376,6 +393,8 @@ func boolSpec(doc string, set func(bool)) *spec {
 	}}}
 }
 
+// timelineSpec returns the spec that decodes a scenario's timeline field into t. w determines which operations a load
+// entry may name.
 func timelineSpec(t *Timeline, w *Workload) *spec {
 	return &spec{doc: "phases, faults and fixes of the run; at counts from the end of the baseline", fields: []field{
 		{"warmup", false, durationSpec("length of the warm-up phase, which is excluded from comparisons", "2s", &t.Warmup)},

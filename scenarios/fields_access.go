@@ -10,6 +10,7 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
+// authSpec returns the spec that decodes target.auth. *v stays nil if the file lacks that field.
 func authSpec(v **plan.Auth) *spec {
 	a := new(plan.Auth)
 	return &spec{
@@ -27,6 +28,7 @@ func authSpec(v **plan.Auth) *spec {
 	}
 }
 
+// tlsSpec returns the spec that decodes target.tls. *v stays nil if the file lacks that field.
 func tlsSpec(v **plan.TLS) *spec {
 	t := new(plan.TLS)
 	return &spec{
@@ -45,8 +47,8 @@ func tlsSpec(v **plan.TLS) *spec {
 	}
 }
 
-// validateAuthAndTLS checks target.auth and target.tls, and that the nodes of a built-in target can be configured for
-// them.
+// validateAuthAndTLS checks target.auth and target.tls. For a built-in target, it also checks that the nodes support
+// the requested login and TLS settings.
 func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 	reject := func(field, msg, hint string) {
 		out = append(out, problem{path: "target." + field, msg: msg, hint: hint, dependsOn: []string{"target"}})
@@ -66,7 +68,8 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 		reject("auth", "auth has both a token and a user or password", "remove one of them")
 	case sql && a.Token != "":
 		reject("auth", t.protocol()+" has no login by a token", "write user and password")
-	case sql && a.User != "": // a user alone is valid, because the server may trust the client or its certificate
+	case sql && a.User != "":
+		// A user name without a password is valid, because an SQL server may trust the client or its certificate.
 	case a.Token+a.Password == "":
 		reject("auth", "auth has neither a password nor a token", "add one of them, or remove auth")
 	case k.Logins != nil && !slices.Contains(k.Logins, loginForm(a)):
@@ -87,6 +90,7 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 	return out
 }
 
+// loginMethod returns how a logs in: with a token, with a user name and a password, or with a password alone.
 func loginForm(a *plan.Auth) string {
 	switch {
 	case a.Token != "":

@@ -15,13 +15,14 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// Compose names a compose file and its images, for a [Target] of kind compose.
+// Compose specifies the Docker Compose files and the container images of a [Target] of kind compose.
 type Compose = compose.Spec
 
-// ServiceOverride replaces settings of one service that come from the compose file or that brownout infers.
+// ServiceOverride replaces settings of one Compose service. Without an override, the settings come from the compose
+// file or are inferred by brownout.
 type ServiceOverride = compose.Override
 
-// composeFields returns the target fields that apply to kind: compose.
+// composeFields returns the YAML fields of a target that apply only if its kind is compose.
 func composeFields(t *Target) []field {
 	c := func() *Compose {
 		if t.Compose == nil {
@@ -50,6 +51,7 @@ func composeFields(t *Target) []field {
 	}
 }
 
+// serviceOverrideSpec returns a spec that decodes the overrides for one Compose service, and passes them to store.
 func serviceSpec(store func(ServiceOverride)) *spec {
 	var o ServiceOverride
 	flag := func(doc string, v **bool) *spec {
@@ -77,7 +79,7 @@ func serviceSpec(store func(ServiceOverride)) *spec {
 	}}
 }
 
-// oneOrMoreSpec returns the spec of a list of strings that also accepts a single string.
+// stringOrListSpec returns a spec that decodes a list of strings, and also accepts a single string.
 func oneOrMoreSpec(doc, example string, dest func() *[]string) *spec {
 	sp := stringListSpec(doc, example, dest)
 	sp.leaf = &leaf{example: example, set: func(t string) error { *dest() = []string{t}; return nil }}
@@ -140,8 +142,11 @@ func (t *Target) loadCompose(file string) (errs Errors) {
 	return nil
 }
 
+// isComposeService reports whether g was created from a service of a compose file.
 func isService(g plan.Group) bool { return g.Program != nil && g.Program.Container != nil }
 
+// newComposeError converts a problem of a compose target to an [Error]. A problem inside a compose file gets an excerpt
+// of that file.
 func composeError(p compose.Problem) *Error {
 	if p.Field != "" {
 		return &Error{Path: "target." + p.Field, Msg: p.Msg, Hint: p.Hint}
@@ -154,8 +159,8 @@ func composeError(p compose.Problem) *Error {
 	return e
 }
 
-// loadCompose calls [Target.loadCompose] and adds positions to its errors. After an error, the rest of the scenario
-// cannot be validated.
+// loadCompose calls [Target.loadCompose], and adds positions in the scenario file to the resulting errors. After an
+// error, the rest of the scenario cannot be validated.
 func (doc *document) loadCompose(t *Target, d *decoder) (errs Errors) {
 	if t.Kind != compose.Kind.Name {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// faultSpec returns the spec of one entry of timeline.faults.
+// faultSpec returns the spec that decodes one entry of timeline.faults into fault.
 func faultSpec(fault *Fault) *spec {
 	sp := &spec{doc: "one fault", oneOfNoun: "fault", rejectedKeys: map[string]string{}, fields: []field{
 		{"at", true, durationSpec("start time, from the end of the baseline; with when, the time from which the trigger "+
@@ -41,7 +41,8 @@ func faultKindNames() []string {
 	return names
 }
 
-// faultKindSpec returns the spec of the mapping under a fault kind's name: its selectors, parameters and provider.
+// faultKindSpec returns the spec that decodes the mapping under a fault kind's name into f. The mapping holds the
+// fault's node selectors, its parameters and its provider (the injection mechanism).
 func faultKindSpec(k plan.Kind, f *Fault) *spec {
 	sp := &spec{doc: k.Doc, validatedOneOf: k.OneOf}
 	sp.beforeDecode = func(*yamldoc.Node) {
@@ -83,7 +84,8 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec {
 	return sp
 }
 
-// parseParam parses a parameter's value. It leaves the parameter's minimum and maximum to checkBounds.
+// parseParam parses the value t of a fault parameter. It does not check the parameter's minimum and maximum;
+// checkBounds does that.
 func parseParam(p plan.Param, t string) (any, error) {
 	switch p.Type {
 	case plan.Duration:
@@ -108,6 +110,7 @@ func parseParam(p plan.Param, t string) (any, error) {
 	return t, nil
 }
 
+// toAny converts the first result of a typed parse function to any.
 func wrapAny[T any](v T, err error) (any, error) { return v, err }
 
 // checkBounds returns an error if v is outside the bounds of the parameter p.
@@ -161,7 +164,7 @@ func checkBounds(p plan.Param, v any) error {
 	return nil
 }
 
-// formatParam formats a stored value in the syntax of a scenario file.
+// formatParam formats the parsed value v of the fault parameter p in the syntax of a scenario file.
 func formatParam(p plan.Param, v any) string {
 	number := plan.Params{"v": v}.Float("v")
 	switch p.Type {
@@ -194,7 +197,8 @@ func paramExample(p plan.Param) string {
 		return "30%"
 	case p.Type == plan.BitRate:
 		return "10Mbit/s"
-	case p.Type == plan.ByteSize && p.Name == "limit": // a memory limit; its minimum is too small for any node
+	case p.Type == plan.ByteSize && p.Name == "limit":
+		// This is a memory limit. Its minimum would be a bad example, because it is too small for any node.
 		return "48MiB"
 	case p.Type == plan.ByteSize && p.Min != "":
 		return p.Min
@@ -224,6 +228,7 @@ func paramExample(p plan.Param) string {
 	return "a word"
 }
 
+// paramPatterns maps each type of fault parameter to its regular expression in the JSON schema.
 var paramPatterns = map[plan.Type]string{
 	plan.Duration: durationPattern, plan.Percent: percentPattern, plan.BitRate: bitRatePattern,
 	plan.ByteSize: sizePattern,
@@ -231,8 +236,8 @@ var paramPatterns = map[plan.Type]string{
 	plan.Limit: limitPattern, plan.Text: ".", plan.Ports: `^[0-9][-0-9, ]*$`,
 }
 
-// paramSpec returns the spec of one parameter. If the kind has a jitter parameter, its delay may be written as 5ms ±
-// 1ms.
+// paramSpec returns a spec that decodes the parameter p of the fault kind k into params. If the kind has a jitter
+// parameter, the delay and the jitter may be written together, as in add: 5ms ± 1ms.
 func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	if p.Type == plan.Flag {
 		return boolSpec(p.Doc, func(v bool) { (*params)[p.Name] = v })
@@ -305,7 +310,9 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		}
 		(*params)[p.Key()] = v
 		if p.Type.Recorded() {
-			return nil // readTrace or readRates checks the bounds, once the sibling fields are known
+			// The bounds of a trace are checked by readDelayTrace or readBandwidthTrace, once sibling fields such as
+			// unit have been decoded.
+			return nil
 		}
 		return checkBounds(p, v)
 	}

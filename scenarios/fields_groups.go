@@ -13,6 +13,7 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
+// maxSetupSteps is the maximum number of entries in target.setup.
 const maxSetupSteps = 100
 
 // groupsSpec returns a spec that validates target.groups but discards the values. Groups inherit fields that may come
@@ -24,8 +25,8 @@ func groupsSpec() *spec {
 	}
 }
 
-// groupSpec returns the spec of one group. Decoding stores the group in g, and its program and resources in
-// groupTarget.
+// groupSpec returns the spec of one node group. Decoding stores the group in g, and the group's program and resources
+// in groupTarget.
 func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 	var after []string
 	afterSpec := stringListSpec("groups whose nodes must be ready before this group starts", "primary",
@@ -92,7 +93,8 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 			groupTarget.Program.Files = maps.Clone(p.Files)
 			groupTarget.Program.Guarantees = maps.Clone(p.Guarantees)
 		}
-		// decoding with groupsSpec has already reported the errors
+		// Ignore the errors of this decoder. The first pass over the groups, with groupsSpec, has already reported
+		// them.
 		(&decoder{spans: map[string]sourceSpan{}}).decode(e.Value, groupSpec(&g, &groupTarget), "")
 		g.Program = groupTarget.Program
 		if r, ok := groupTarget.Resources[plan.AllNodes]; ok {
@@ -101,7 +103,7 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 		if k, ok := target.Named(cmp.Or(g.Kind, t.Kind, target.Default)); ok {
 			for name, value := range g.Config {
 				if s, ok := k.Setting(name); ok {
-					canonical, _ := s.Canonical(value) // validation reports the error
+					canonical, _ := s.Canonical(value) // validation reports an invalid value later
 					g.Config[name] = cmp.Or(canonical, value)
 				}
 			}
@@ -125,6 +127,7 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 	return "", nil
 }
 
+// setupSpec returns the spec that decodes the list target.setup into steps.
 func setupSpec(steps *[]plan.Step) *spec {
 	const example = "psql -c 'create table t (i int)'"
 	doc := "commands that run once, in order, when all nodes are ready"
@@ -140,7 +143,7 @@ func setupSpec(steps *[]plan.Step) *spec {
 	}}
 }
 
-// timeoutSpec returns the spec of a positive duration of at most maxRunLength.
+// timeoutSpec returns a spec that decodes a positive duration of at most maxRunLength into v.
 func timeoutSpec(doc string, v *time.Duration) *spec {
 	sp := durationSpec(doc, "2m", v)
 	parse := sp.leaf.set
@@ -165,7 +168,8 @@ func stripGroup(path string) string {
 	return path
 }
 
-// withGroups returns t with Nodes set to the number of replicas in its groups.
+// withNodeCountFromGroups returns t with Nodes set to the number of replicas in its node groups. If no group consists
+// of replicas, Nodes is unchanged.
 func (t Target) withGroups() Target {
 	if slices.ContainsFunc(t.Groups, func(g plan.Group) bool { return g.Serves }) {
 		t.Nodes = 0

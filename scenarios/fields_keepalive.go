@@ -9,7 +9,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// keepaliveSpec returns the spec of workload.keepalive.
+// keepaliveSpec returns the spec that decodes workload.keepalive into interval. It stores -1 for "never" and "off".
 func keepaliveSpec(interval *time.Duration) *spec {
 	const doc = "TCP keepalive interval of the built-in clients, or never (default 15s)"
 	return parsedSpec(doc, "15s", durationPattern+"|^(never|off)$", interval, func(t string) (time.Duration, error) {

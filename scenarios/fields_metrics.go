@@ -17,7 +17,8 @@ const (
 	minScrapeInterval = 100 * time.Millisecond
 )
 
-// metricsSpec returns the spec of a Prometheus endpoint, written either as a string or as a mapping with options.
+// metricsSpec returns a spec that decodes a Prometheus endpoint, which is written either as a string or as a mapping
+// with options.
 func metricsSpec(doc string, v **plan.Scrape) *spec {
 	scrape := func() *plan.Scrape {
 		if *v == nil {

@@ -13,7 +13,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// networkSpec returns the spec of the fault-free network, written either as the name of a profile or as a mapping.
+// networkSpec returns the spec that decodes the baseline network settings, which apply without any fault. They are
+// written either as the name of a preset, such as wan, or as a mapping.
 func networkSpec(n *plan.Network) *spec {
 	var names, docs []string
 	for _, p := range plan.NetworkProfiles {
@@ -52,7 +53,7 @@ func networkSpec(n *plan.Network) *spec {
 	return sp
 }
 
-// topologyOf returns the network's topology, and creates it on first use.
+// ensureTopology returns the network's topology, and creates it on first use.
 func topologyOf(n *plan.Network) *plan.Topology {
 	if n.Topology == nil {
 		n.Topology = &plan.Topology{Regions: map[string][]string{}}
@@ -60,7 +61,7 @@ func topologyOf(n *plan.Network) *plan.Topology {
 	return n.Topology
 }
 
-// namesSpec returns the spec of one name or a list of names.
+// namesSpec returns a spec that decodes one name or a list of names, and passes the names to set.
 func namesSpec(doc, example string, set func([]string)) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, separators: []string{","}, set: func(t string) error {
 		names := strings.Fields(strings.ReplaceAll(normalizeSelector(t), ",", " "))
@@ -72,6 +73,7 @@ func namesSpec(doc, example string, set func([]string)) *spec {
 	}}}
 }
 
+// regionsSpec returns the spec that decodes network.regions, which maps each region's name to its members.
 func regionsSpec(n *plan.Network) *spec {
 	return &spec{
 		doc: "regions by name, for delays and for the selectors of faults",
@@ -82,6 +84,7 @@ func regionsSpec(n *plan.Network) *spec {
 	}
 }
 
+// linkDelaysSpec returns the spec that decodes network.delays, which lists the latencies of individual links.
 func delaysSpec(n *plan.Network) *spec {
 	const doc = "latency of particular links, in place of delay and jitter; the last entry for a link applies"
 	return &spec{doc: doc, maxItems: maxDelays, item: func(int) *spec {
@@ -105,7 +108,8 @@ func delaysSpec(n *plan.Network) *spec {
 }
 
 const (
-	maxDelays = (maxNodes + 1) * maxNodes // one entry for each directed link between the nodes and the client
+	// maxLinkDelays allows one entry of network.delays for each directed link among the nodes and the client.
+	maxDelays = (maxNodes + 1) * maxNodes
 
 	congestionPattern        = `^[A-Za-z0-9_-]{1,15}$`
 	minMTU, maxMTU           = 1280, 9000
@@ -117,7 +121,7 @@ const (
 
 var validCongestion = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(congestionPattern) })
 
-// networkProblems validates the settings of the fault-free network.
+// validateNetwork validates the baseline network settings, which apply without any fault.
 func networkProblems(n plan.Network) (out []problem) {
 	add := func(field, format string, a ...any) {
 		out = append(out, problem{path: "network." + field, msg: fmt.Sprintf(format, a...)})
@@ -159,7 +163,8 @@ func networkProblems(n plan.Network) (out []problem) {
 	return out
 }
 
-// mtuProblems rejects a net.mtu fault whose size no packet can exceed.
+// validateMTUFaults rejects a net.mtu fault whose size is at least the network's MTU, because no packet can exceed that
+// size.
 func (s *Scenario) mtuProblems() (out []problem) {
 	mtu := cmp.Or(s.Network.MTU, defaultMTU)
 	for i, f := range s.Timeline.Faults {

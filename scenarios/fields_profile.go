@@ -13,14 +13,15 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// Limits of a profile. A change that is shorter than minChangePeriod cannot be measured.
+// Limits of a profile, which describes how a fault's intensity varies over time. A change of intensity that lasts less
+// than minChangePeriod cannot be measured.
 const (
 	minChangePeriod  = 100 * time.Millisecond
 	maxProfileSteps  = 100
 	maxProfilePoints = 10_000
 )
 
-// profileSpec returns the spec of a profile, which describes a fault's intensity over time.
+// profileSpec returns a spec that decodes a profile, which describes a fault's intensity over time.
 func profileSpec(profile **plan.Profile) *spec {
 	p := &plan.Profile{}
 	sp := &spec{
@@ -59,9 +60,11 @@ func profileSpec(profile **plan.Profile) *spec {
 	return sp
 }
 
-// tracePoint splits "TIME SEVERITY" before the last number. Both parts may contain spaces.
+// tracePointRegexp matches one point of an intensity curve, such as "2s 50%", and captures its time and its intensity.
+// It splits the text before the last number, because both parts may contain spaces.
 var tracePoint = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*(\S.*)\s([-+0-9.].*)$`) })
 
+// parseIntensityTrace parses an intensity curve such as "0s 10%, 2s 100%". The times must increase.
 func parseTrace(text string) ([]plan.Point, error) {
 	var out []plan.Point
 	for i, item := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\n' }) {
@@ -93,7 +96,7 @@ func parseTrace(text string) ([]plan.Point, error) {
 	return out, nil
 }
 
-// validateProfile checks that the fault can have a profile, and that the profile is valid.
+// validateProfile checks that the fault's kind supports an intensity profile, and that the profile is valid.
 func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 	p := f.Profile
 	if p == nil {
@@ -114,11 +117,13 @@ func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 	return append(out, profileProblems(p, f.For)...)
 }
 
+// newProfileProblem returns a problem at the given field of an intensity profile.
 func profileProblem(field, msg string, remedies []remedy) problem {
 	return problem{path: joinPath("profile", field), msg: msg, remedies: remedies, dependsOn: []string{"profile"}}
 }
 
-// profileProblems validates the profile of a fault or load entry that lasts for length. Each problem has a remedy.
+// validateProfileSettings validates the intensity profile of a fault or a load entry that lasts for length. Each
+// returned problem has at least one suggested correction in its remedies.
 func profileProblems(p *plan.Profile, length time.Duration) (out []problem) {
 	if p == nil {
 		return nil

@@ -18,7 +18,7 @@ func (t *Target) ensureProgram() *plan.Program {
 	return t.Program
 }
 
-// programFields returns the fields that describe a user's program, for kind: exec.
+// programFields returns the YAML fields that describe a user's program. They apply to a target of kind exec.
 func programFields(t *Target) []field {
 	p := t.ensureProgram
 	image := &leaf{example: "./rootfs", set: func(v string) error { p().Image = v; return nil }}
@@ -54,7 +54,7 @@ func programFields(t *Target) []field {
 	}
 }
 
-// tmpfsSizeSpec returns the spec of the size of an in-memory file system.
+// tmpfsSizeSpec returns a spec that decodes the size of a tmpfs, which must be at least 1 MiB, and passes it to set.
 func tmpfsSizeSpec(doc string, set func(int64)) *spec {
 	return sizeSpec(doc, "256MiB", new(int64), func(t string) (int64, error) {
 		v, err := quantity.ParseSize(t)
@@ -66,7 +66,8 @@ func tmpfsSizeSpec(doc string, set func(int64)) *spec {
 	})
 }
 
-// guaranteesSpec returns the spec of the guarantees that a scenario declares for its program.
+// guaranteesSpec returns the spec that decodes target.guarantees, the guarantees that the user's program claims to
+// provide.
 func guaranteesSpec(p func() *plan.Program) *spec {
 	return &spec{
 		doc: "exec: guarantees that the program claims; a violation reports whether it breaks one",
@@ -79,7 +80,7 @@ func guaranteesSpec(p func() *plan.Program) *spec {
 	}
 }
 
-// commandSpec returns the spec of a command, written as one string or as a list of words.
+// commandSpec returns a spec that decodes a command, which is written as one string or as a list of arguments.
 func commandSpec(doc, example string, dest func() *[]string) *spec {
 	sp := stringListSpec(doc, example, dest)
 	sp.leaf = &leaf{example: example, set: func(t string) (err error) {
@@ -89,7 +90,7 @@ func commandSpec(doc, example string, dest func() *[]string) *spec {
 	return sp
 }
 
-// scriptSpec returns the spec of a command that may use shell syntax if it is written as one string.
+// scriptSpec is like [commandSpec], but a command that is written as one string may use shell syntax.
 func scriptSpec(doc, example string, dest func() *[]string) *spec {
 	sp := commandSpec(doc+"; as a string it may use shell syntax", example, dest)
 	sp.leaf.set = func(t string) (err error) {
@@ -99,7 +100,8 @@ func scriptSpec(doc, example string, dest func() *[]string) *spec {
 	return sp
 }
 
-// stringListSpec returns the spec of a list of strings. Decoding replaces an inherited list.
+// stringListSpec returns a spec that decodes a list of strings. The decoded list replaces any list that a node group
+// has inherited from the target.
 func stringListSpec(doc, example string, dest func() *[]string) *spec {
 	return &spec{doc: doc, maxItems: 1000, beforeDecode: func(*yamldoc.Node) { *dest() = nil }, item: func(int) *spec {
 		return &spec{doc: "list item", leaf: &leaf{example: example, set: func(t string) error {
@@ -109,7 +111,7 @@ func stringListSpec(doc, example string, dest func() *[]string) *spec {
 	}}
 }
 
-// stringMapSpec returns the spec of a mapping from user-chosen names to strings.
+// stringMapSpec returns a spec that decodes a mapping from user-chosen names to strings.
 func stringMapSpec(doc string, dest func() *map[string]string) *spec {
 	return &spec{doc: doc, valueForKey: func(name string) *spec {
 		return &spec{doc: "value", leaf: &leaf{example: "text", set: func(t string) error {
@@ -122,6 +124,7 @@ func stringMapSpec(doc string, dest func() *map[string]string) *spec {
 	}}
 }
 
+// readinessProbeSpec returns a spec that decodes the probe that determines whether a node is ready.
 func readySpec(probe func() *plan.Question) *spec {
 	sp := probeSpec("exec: readiness probe (default: a TCP connection to the port)", probe)
 	sp.fields = append(sp.fields,
@@ -133,6 +136,7 @@ func readySpec(probe func() *plan.Question) *spec {
 	return sp
 }
 
+// leaderProbeSpec returns a spec that decodes either the probe that finds the leader, or the names of fixed leaders.
 func leaderSpec(probe func() *plan.Question) *spec {
 	sp := probeSpec("exec: the fixed primaries (nodes or groups), or a query that returns leader, true or "+
 		"primary on the leader, or the leader's name or address", probe)
@@ -141,7 +145,8 @@ func leaderSpec(probe func() *plan.Question) *spec {
 	return sp
 }
 
-// probeSpec returns the spec of a readiness or leader probe. Decoding replaces an inherited probe as a whole.
+// probeSpec returns a spec with the fields that readiness probes and leader probes have in common. The decoded probe
+// replaces an inherited probe as a whole.
 func probeSpec(doc string, probe func() *plan.Question) *spec {
 	var q plan.Question
 	command := func() *[]string { return &probe().Command }
@@ -163,8 +168,8 @@ func probeSpec(doc string, probe func() *plan.Question) *spec {
 	}
 }
 
-// lazyTextSpec returns the spec of a string. It calls dest only when the value is set, so dest may create the struct
-// that holds the string.
+// lazyTextSpec returns a spec that decodes a string. It calls dest only when the file sets the value, so dest may
+// create the struct that holds the string.
 func lazyTextSpec(doc, example string, dest func() *string) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, set: func(t string) error { *dest() = t; return nil }}}
 }

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan/delaytrace"
 )
 
-// readRates is like [Fault.readTrace], but for a trace of bandwidths.
+// readBandwidthTrace is like [Fault.readDelayTrace], but for a trace of bandwidth limits over time.
 func (f *Fault) readRates(p plan.Param) error {
 	text := f.Params.String(p.Name)
 	name, isFile := strings.CutPrefix(text, "@")

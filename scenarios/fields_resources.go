@@ -9,7 +9,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// resourcesSpec returns the spec of target.resources, which is stored in m.
+// resourcesSpec returns the spec that decodes target.resources into m.
 func resourcesSpec(m *plan.ResourceMap) *spec {
 	sp := limitsSpec("CPU, memory, open files and disk of each node from its start; faults add to them", m,
 		plan.AllNodes)
@@ -20,13 +20,14 @@ func resourcesSpec(m *plan.ResourceMap) *spec {
 	return sp
 }
 
-// limitsSpec returns the spec of the resource limits of the node or group called name. Each limit accepts the same
-// values as the fault that uses the same mechanism.
+// resourceLimitsSpec returns a spec that decodes the resource limits of the node or group called name into m. Each
+// limit accepts the same values as the fault that uses the same mechanism. For example, cpu accepts the values of
+// cpu.quota.
 func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 	faultParam := func(kind, parameter, doc, example string, toResources func(float64) plan.Resources) *spec {
 		k, _ := plan.KindNamed(kind)
 		p, _ := findParam(k, parameter)
-		k.Params = nil // a resource has no jitter
+		k.Params = nil // Hide the kind's jitter parameter from paramSpec, because a resource limit has no jitter.
 		params := plan.Params{}
 		sp := paramSpec(k, p, &params)
 		parse := sp.leaf.set
@@ -51,7 +52,7 @@ func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 		func(v float64) plan.Resources { return plan.Resources{Bandwidth: int64(v)} })
 	bandwidth.leaf.pattern += "|^" + numberPattern + `[kmg]i(/s)?$`
 	bandwidth.leaf.normalize = func(t string) string {
-		// Kubernetes notation, such as 125Mi
+		// Accept Kubernetes notation, such as 125Mi.
 		if size := strings.TrimSuffix(t, "/s"); strings.HasSuffix(strings.ToLower(size), "i") {
 			return size + "B/s"
 		}
@@ -75,6 +76,7 @@ func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 	}
 }
 
+// addResources merges the limits r into the limits that m has for the node or group called name.
 func addResources(m *plan.ResourceMap, name string, r plan.Resources) {
 	if *m == nil {
 		*m = plan.ResourceMap{}
@@ -82,7 +84,8 @@ func addResources(m *plan.ResourceMap, name string, r plan.Resources) {
 	(*m)[name] = r.Over((*m)[name])
 }
 
-// withUnit appends unit to a bare number, for which Kubernetes implies that unit.
+// withDefaultUnit appends unit to t if t is a number without a unit. Callers pass the unit that Kubernetes implies for
+// such a number.
 func withUnit(t, unit string) string {
 	if v, err := strconv.ParseFloat(t, 64); err == nil {
 		return strconv.FormatFloat(v, 'f', -1, 64) + unit

@@ -8,7 +8,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// resolveWithLine resolves a scenario whose third line is text.
+// resolveWithLine parses and resolves a minimal scenario whose third line is text. faults is appended to the fields of
+// its timeline.
 func resolveWithLine(text, faults string) (*plan.Plan, error) {
 	s, err := Parse([]byte("version: 1\nname: x\n"+text+"\ntimeline: {baseline: 1s"+faults+"}\n"), "x.yaml")
 	if err != nil {

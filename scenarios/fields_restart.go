@@ -14,12 +14,13 @@ import (
 
 var restartPolicies = []string{plan.RestartOnFailure, plan.RestartAlways, plan.RestartNever}
 
-// restartPolicyAliases maps the policy names of Docker, systemd and Kubernetes to brownout's.
+// restartPolicyAliases maps the restart policy names of Docker, systemd and Kubernetes to the names that brownout uses.
 var restartPolicyAliases = map[string]string{
 	"no": plan.RestartNever, "unless-stopped": plan.RestartAlways, "onfailure": plan.RestartOnFailure,
 }
 
-// restartSpec returns the spec of a restart policy, written either as a name or as a mapping with options.
+// restartSpec returns a spec that decodes a restart policy, which is written either as a name or as a mapping with
+// options.
 func restartSpec(doc string, v **plan.Restart) *spec {
 	r := &plan.Restart{Policy: plan.RestartOnFailure}
 	policy := &leaf{
@@ -41,7 +42,8 @@ func restartSpec(doc string, v **plan.Restart) *spec {
 	}}
 }
 
-// validateRestarts checks the restart policies of a Go literal. For a file, the decoder has checked them already.
+// validateRestartPolicies checks the restart policies of a target that was built in Go code. For a scenario file, the
+// decoder has checked them already.
 func (t *Target) validateRestarts() (out []problem) {
 	check := func(path string, r *plan.Restart) {
 		if r != nil && (!slices.Contains(restartPolicies, r.Policy) || r.Delay < 0 || r.Max < 0) {
@@ -57,10 +59,12 @@ func (t *Target) validateRestarts() (out []problem) {
 	return out
 }
 
-// staysDownLength is the default length of a fault with restart: never. It is long enough for a typical failover.
+// neverRestartFaultDuration is the default duration of a fault with restart: never. It is long enough for a typical
+// failover.
 const staysDownLength = 5 * time.Second
 
-// validateStaysDown rejects a fault with restart: never if it leaves no replica, or if a later fault names its node.
+// validateNeverRestartFaults rejects a fault with restart: never if it leaves no replica running, or if a later fault
+// selects the same node by name.
 func (s *Scenario) validateStaysDown() (out []problem) {
 	for i, f := range s.Timeline.Faults {
 		if !f.Params.StaysDown() {

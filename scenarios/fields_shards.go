@@ -14,8 +14,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// shardsSpec returns the spec of a Redis Cluster's slot ranges, written either as their number or as a list of their
-// first slots.
+// shardsSpec returns a spec that decodes the shards of a Redis Cluster. They are written either as the number of shards
+// or as a list with the first hash slot of each shard.
 func shardsSpec(v *plan.Slots) *spec {
 	sp := intSpec("client: redis: number of a Redis Cluster's slot ranges, or the first slot of each (default: "+
 		"from redis-cli --cluster create in a command). Only selectors and metrics of a shard need it", "3",
@@ -36,8 +36,8 @@ func (t *Target) queriesRedisRoles() bool {
 		all[0].Leaders != cluster.NoLeader
 }
 
-// withSlots returns t with the Redis Cluster slot ranges inferred from its commands and files, unless t declares the
-// ranges.
+// withInferredSlots returns t with the hash slot ranges of a Redis Cluster, which it infers from t's commands and
+// files. It returns t unchanged if t declares the ranges.
 func (t Target) withSlots() Target {
 	if t.Slots != nil || !t.queriesRedisRoles() {
 		return t

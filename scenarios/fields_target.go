@@ -9,8 +9,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// targetSpec returns the spec of the target. The valid settings depend on the target's kind, which may come later in
-// the file, so the spec looks up the kind before it decodes the fields.
+// targetSpec returns the spec that decodes a scenario's target field into t. The valid settings depend on the target's
+// kind, which may come later in the file, so the spec looks up the kind before it decodes the fields.
 func targetSpec(t *Target) *spec {
 	store := func(name, value string) {
 		if t.Config == nil {
@@ -70,6 +70,7 @@ func targetSpec(t *Target) *spec {
 	return sp
 }
 
+// targetKindSpec returns a spec that decodes the name of a target kind, such as etcd, and rejects unknown names.
 func targetKindSpec(v *string) *spec {
 	sp := lowerCased(textSpec("target kind: "+strings.Join(target.Names(), ", "), target.Default, v))
 	sp.leaf.set = func(t string) error { *v = t; return validateTarget(t) }

@@ -20,7 +20,7 @@ const (
 	defaultCheckTimeout = time.Minute
 )
 
-// toolFields returns the workload fields that describe an external load tool.
+// loadToolFields returns the YAML fields of a workload that describe an external load tool, such as pgbench.
 func toolFields(w *Workload) []field {
 	t := func() *plan.Tool {
 		if w.Tool == nil {
@@ -60,6 +60,7 @@ func toolFields(w *Workload) []field {
 	}
 }
 
+// checksSpec returns the spec that decodes a scenario's checks: the user's commands that run after the recovery phase.
 func checksSpec(checks *[]plan.Check) *spec {
 	return &spec{
 		doc: "commands that run after recovery; a non-zero exit code fails the run", maxItems: maxChecks,
@@ -79,13 +80,14 @@ func checksSpec(checks *[]plan.Check) *spec {
 	}
 }
 
-// Source returns the properties that the load will have in the plan, such as whether it has a rate and keys.
+// Source reports the capabilities of the workload's load generator, such as whether it sends at a fixed rate and
+// whether it records keys and values.
 func (w Workload) Source() plan.Source {
 	return plan.Load{Kind: w.Kind, Closed: w.Load.Closed, Tool: w.Tool}.Source()
 }
 
-// toolLoad returns the plan's load for an external load tool. brownout cannot see the tool's schedule, so it treats the
-// load as a closed loop.
+// planLoadForTool returns the plan's load for an external load tool. brownout cannot see when the tool intends to send
+// its requests, so it treats the load as a closed loop.
 func (w Workload) toolLoad() plan.Load {
 	return plan.Load{
 		Kind: plan.ToolKind, Tool: w.Tool, Closed: true, Timeout: w.Timeout,
@@ -103,7 +105,8 @@ func (s *Scenario) checksWithDefaults() []plan.Check {
 	return out
 }
 
-// commandProblems validates the placeholders of a command that runs on a node, or in the clients' namespace.
+// validateCommandPlaceholders checks that a command is not empty, and that its arguments and environment use only known
+// placeholders. onNode is true if the command runs on a node, and false if it runs in the clients' network namespace.
 func (s *Scenario) commandProblems(path string, argv []string, env map[string]string, onNode bool) (out []problem) {
 	self := -1
 	places := program.Planned(s.Target.toPlan())
@@ -129,6 +132,7 @@ func (s *Scenario) commandProblems(path string, argv []string, env map[string]st
 	return out
 }
 
+// validateChecks validates the command, the timeout and the node selector of each entry of s.Checks.
 func (s *Scenario) checkProblems() (out []problem) {
 	for i, c := range s.Checks {
 		path := fmt.Sprintf("checks[%d]", i)
@@ -144,7 +148,7 @@ func (s *Scenario) checkProblems() (out []problem) {
 	return out
 }
 
-// toolProblems validates a load tool, and rejects the settings that only the built-in clients support.
+// validateLoadTool validates an external load tool, and rejects the settings that only the built-in clients support.
 func (s *Scenario) toolProblems() (out []problem) {
 	w := s.Workload
 	if w.Tool == nil && w.Kind == plan.ToolKind {

@@ -8,6 +8,7 @@ import (
 	"time"
 )
 
+// toolScenario is a scenario without a workload, whose target has no client protocol.
 const toolScenario = "version: 1\nname: tool\ntimeline: {baseline: 2s}\n" +
 	"target: {kind: exec, nodes: 1, command: server, port: 80}\n"
 

@@ -14,11 +14,12 @@ import (
 	"brownout/internal/quantity"
 )
 
-// maxTraceBytes is the maximum size of a trace file. It is large enough for [plan.MostDurations] wide rows.
+// maxTraceBytes is the maximum size of a trace file. It is large enough for the maximum number of delays,
+// [plan.MostDurations], even if each row has many columns.
 const maxTraceBytes = 16 << 20
 
-// readTrace replaces the fault's parameter p with the list of delays that it describes, if p is @FILE or the fault has
-// options such as unit or column. The plan then needs neither the file nor the options.
+// readDelayTrace replaces the value of the fault's parameter p with an explicit list of delays, if the value is @FILE
+// or the fault has options such as unit or column. The plan then needs neither the file nor the options.
 func (f *Fault) readTrace(p plan.Param) error {
 	text := f.Params.String(p.Name)
 	o := f.traceOptions()
@@ -62,13 +63,15 @@ func (f *Fault) readTrace(p plan.Param) error {
 	return nil
 }
 
+// traceOptions returns the fault's parameters that control how a trace is read.
 func (f *Fault) traceOptions() delaytrace.Options {
 	return delaytrace.Options{
 		Unit: f.Params.String("unit"), Column: f.Params.String("column"), Decimal: f.Params.String("decimal"),
 	}
 }
 
-// setTrace sets the parameter p to the list that was read, and removes the options for reading it.
+// setTrace stores the parsed trace list in the parameter p, and removes the parameters that only control how the trace
+// is read. For a trace from a file, the default trace_name is the file's name plus source.
 func (f *Fault) setTrace(p plan.Param, list, source string) {
 	name, isFile := strings.CutPrefix(f.Params.String(p.Name), "@")
 	f.Params[p.Name] = list

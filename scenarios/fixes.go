@@ -19,13 +19,14 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// fixSpec returns the spec of one entry of timeline.fixes.
+// fixSpec returns the spec that decodes one entry of timeline.fixes into fix.
 func fixSpec(fix *Fix) *spec {
 	return fixOrActionSpec("fix", plan.FixKinds, fix, field{"at", true, durationSpec(
 		"time to apply the fix, from the end of the baseline; after a fault has begun", "8s", &fix.At)})
 }
 
-// fixOrActionSpec returns the spec of a fix or an action, which has the given time fields and exactly one of kinds.
+// fixOrActionSpec returns a spec that decodes a fix (a mitigation) or an operator action into f. The entry has the
+// given time fields and exactly one of kinds. noun is "fix" or "action", for error messages.
 func fixOrActionSpec(noun string, kinds []plan.FixKind, f *Fix, timeFields ...field) *spec {
 	sp := &spec{
 		doc: "one " + noun, oneOfNoun: noun, fields: timeFields, oneOf: namesOf(kinds),
@@ -52,6 +53,7 @@ func namesOf(kinds []plan.FixKind) (names []string) {
 	return names
 }
 
+// fixKindSpec returns a spec that decodes the mapping under the name of the fix or action kind k into f.
 func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	sp := &spec{doc: k.Doc}
 	sp.beforeDecode = func(*yamldoc.Node) {
@@ -81,8 +83,8 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	return sp
 }
 
-// restartConfigSpec returns a spec that accepts the settings of every target. A setting that several targets have is
-// stored as written, and checked once the target is known.
+// restartConfigSpec returns a spec that decodes the new settings of a node.restart. It accepts the settings of every
+// target kind. A setting that several kinds have is stored as written, and is checked once the target is known.
 func restartConfigSpec(f *Fix) *spec {
 	sp := &spec{doc: "new settings of the target", beforeDecode: func(*yamldoc.Node) { f.Config = map[string]string{} }}
 	sp.fields = allTargetSettings(configSettings, func(name, value string) { f.Config[name] = value })
@@ -112,7 +114,7 @@ func (s *Scenario) fixProblems() (out []problem) {
 	return out
 }
 
-// validateFix validates one fix. The paths of the problems are relative to the fix.
+// validateFix validates one entry of timeline.fixes. The paths of the returned problems are relative to that entry.
 func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	k, ok := plan.FixNamed(f.Kind)
 	if !ok {
@@ -126,7 +128,8 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	timing := problem{path: "at", dependsOn: entryPaths}
 	switch end := t.Faulty() + t.Recovery; {
 	case hasEntries && f.At <= first, !hasEntries && !action:
-		// A fix needs a fault, except that a fix of an action kind is also valid in an empty timeline.
+		// A fix must start after the first timeline entry. In a timeline without entries, only a fix whose kind is also
+		// an operator action is valid.
 		timing.msg = "no fault is active at " + quantity.Duration(f.At)
 		timing.hint = s.faultTimesHint()
 		if action {
@@ -185,7 +188,8 @@ func (s *Scenario) validateFixParams(f *Fix, k plan.FixKind) (out []problem) {
 	return prefixPaths(k.Name, out)
 }
 
-// validateRestart checks the changes that a node.restart makes to nodes that run groupTarget, whose kind is k.
+// validateRestart checks the changes that the node.restart f makes to a group of nodes. groupTarget is the target as it
+// applies to that group, and k is its kind.
 func validateRestart(f *Fix, k kind.Kind, groupTarget plan.Target) (out []problem) {
 	reject := func(path, hint, format string, a ...any) {
 		out = append(out, problem{
@@ -225,12 +229,14 @@ func withSettings(base, config map[string]string) map[string]string {
 	maps.Copy(all, base)
 	maps.Copy(all, config)
 	if all["lock"] != "sharded" && config["lock_shards"] == "" {
-		delete(all, "lock_shards") // the setting applied only to the previous, sharded lock
+		// Unless the new settings specify lock_shards, drop it, because it applies only to a sharded lock.
+		delete(all, "lock_shards")
 	}
 	return all
 }
 
-// validateChangedFault checks the fault that a fix heals or whose limit it raises.
+// validateChangedFault validates a fix that heals a fault or raises a fault's limit. The fault must exist and be active
+// at the time of the fix, and a new limit must be above the current limit.
 func (s *Scenario) validateChangedFault(f *Fix, k plan.FixKind) (out []problem) {
 	reject := func(name, hint, format string, a ...any) []problem {
 		return append(out, problem{
@@ -276,9 +282,10 @@ func (s *Scenario) validateChangedFault(f *Fix, k plan.FixKind) (out []problem) 
 	return nil
 }
 
-// activeAt reports whether the fault has started before at and has not yet ended.
+// isActiveAt reports whether the time at is strictly between the fault's start and its end.
 func (f *Fault) activeAt(at time.Duration) bool { return f.At < at && at < f.At+f.length() }
 
+// faultByID returns the fault with the given ID, such as f1, or nil if there is no such fault.
 func (s *Scenario) faultNamed(id string) *Fault {
 	for i := range s.Timeline.Faults {
 		if faultID(i) == id {
@@ -301,8 +308,8 @@ func (s *Scenario) faultTimesHint() string {
 	return strings.Join(words, ", ")
 }
 
-// resolveFix converts a fix to its plan form. The time counts from the start of the run, and a raised limit has the key
-// and unit of the fault's parameter.
+// resolveFix converts a fix to its plan form. The time in the result counts from the start of the run. A new limit is
+// stored under the same key, and in the same unit, as the fault parameter that it replaces.
 func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	k, _ := plan.FixNamed(f.Kind) // validation has checked the kind
 	on := keysToShards(cmp.Or(f.On, k.On, s.newNodes()[f]), s.Target.toPlan().ShardSlots())
@@ -329,7 +336,7 @@ func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	return r
 }
 
-// loadReductions returns the load reductions of the load.thin fixes, sorted by time.
+// loadReductions returns the time and the remaining fraction of the load for each load.thin fix, sorted by time.
 func loadReductions(fixes []plan.Fix) (out []plan.Thin) {
 	for _, f := range fixes {
 		if f.Kind == "load.thin" {

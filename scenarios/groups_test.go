@@ -10,6 +10,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// groupedScenario is a valid scenario with three node groups: a primary, two standbys and a connection pool.
 const groupedScenario = `version: 1
 name: pooled
 target:

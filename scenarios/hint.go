@@ -10,9 +10,10 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// A correction is a change to the file that might remove an error. It is suggested only if it causes no new error.
+// A correction is an edit of a scenario file that might remove an error. It is suggested to the user only if it causes
+// no new error.
 type correction struct {
-	hint string // text of the suggestion
+	hint string // the text that suggests this correction to the user
 	// name is the field or value that the correction introduces. If the correction causes another error, the hint
 	// becomes "the closest is NAME". An empty name suppresses that hint.
 	name  string
@@ -21,7 +22,8 @@ type correction struct {
 	value *yamldoc.Node // the new value; nil to reuse the value of the removed entry
 }
 
-// A location is a key in the mapping at a path. Keys may contain dots.
+// A keyLocation identifies an entry of a YAML mapping: parent is the path of the mapping, and key is the entry's key. A
+// key may contain dots.
 type location struct{ parent, key string }
 
 func (l location) path() string { return strings.TrimSuffix(joinPath(l.parent, l.key), ".") }
@@ -92,23 +94,25 @@ func ensurePath(root *yamldoc.Node, path string) *yamldoc.Node {
 	return n
 }
 
-// Each attempt to verify a hint validates the whole file again, so the attempts are limited both in number and in total
-// bytes.
+// Each attempt to verify a hint validates the whole file again, so both the number of attempts and the total number of
+// bytes that they validate are limited.
 const (
 	maxHintAttempts     = 60
 	maxHintAttemptBytes = 256 << 10
 )
 
-// A hintVerifier tries corrections on copies of a tree.
+// A hintVerifier tests whether suggested corrections work, by applying each to a copy of the YAML tree and validating
+// the copy.
 type hintVerifier struct {
-	root         *yamldoc.Node
-	errs         Errors // errors of the unchanged tree
+	root *yamldoc.Node
+	errs Errors // errors of the unchanged tree
+	// check returns the errors of a tree.
 	check        func(root *yamldoc.Node) Errors
 	attemptsLeft int
 }
 
-// verifyHints replaces each hint in errs that would cause a new error. If a working correction also removes other
-// errors, those errors are dropped. check returns the errors of a tree.
+// verifyHints replaces each hint in errs that would cause a new error if the user followed it. If a working correction
+// also removes other errors, those errors are dropped. check returns the errors of a YAML tree.
 func verifyHints(
 	root *yamldoc.Node, errs Errors, corrections map[string]correctionSet, check func(*yamldoc.Node) Errors,
 ) Errors {
@@ -165,8 +169,8 @@ func (v *hintVerifier) try(c correction) (remaining, newErrs Errors, ok bool) {
 	return remaining, newErrs, true
 }
 
-// choose returns the hint of the first correction that works, and the errors that remain after it. If no correction
-// works, the hint names the closest one and the error that it causes.
+// chooseCorrection returns the hint of the first correction that causes no new error, and the errors that remain after
+// that correction. If no correction works, the hint names the best candidate and the error that it causes.
 func (v *hintVerifier) choose(o correctionSet) (hint string, remaining Errors, works bool) {
 	hint = o.fallbackHint
 	bestScore := 0
@@ -197,7 +201,8 @@ func errorScore(errs Errors) int {
 	return n
 }
 
-// notEnough returns a hint that names the closest correction and the error that it would cause.
+// closestCorrectionHint returns the hint for a correction that is the best candidate but would cause another error. The
+// hint names both the correction and that error.
 func notEnough(name string, caused *Error) string {
 	if caused.Code == DuplicateField {
 		return "the closest is " + name + ", which is set already; merge the two, or remove one"
@@ -209,15 +214,17 @@ func notEnough(name string, caused *Error) string {
 	return "the closest is " + name + ", but then: " + msg
 }
 
-// A suggestion holds the replacements that an error proposes for a part of a value.
+// A suggestion holds the replacements that an error message proposes for the wrong part of a value.
 type suggestion struct {
 	wrong        string
 	replacements []string
-	// problem is the error's message without the replacements, if the message lists them. It is "" if the hint does.
+	// msgWithoutChoices is the error's message without the list of replacements. It is "" if the replacements are
+	// listed in the error's hint instead of its message.
 	problem string
 }
 
-// spellingSuggestion returns the suggestion behind a "did you mean" hint, or nil if no word is similar.
+// newSpellingSuggestion converts the result of a "did you mean" lookup to a suggestion. It returns nil if no word is
+// similar.
 func spellingSuggestion(s nearest.Suggestion) *suggestion {
 	if len(s.Words) == 0 {
 		return nil
@@ -244,8 +251,9 @@ func (v *hintVerifier) verifySuggestion(e *Error) {
 	}
 }
 
-// workingReplacements returns the words that cause no new error in place of wrong in the value at path. why describes
-// the error of the first rejected word. A word that cannot be tried is kept, because its parser has accepted it.
+// workingReplacements substitutes each of words for the text wrong in the value at path, and returns the words that
+// cause no new error. why describes the error that the first rejected word causes. A word that cannot be tried is kept,
+// because the parser that suggested the word has accepted it.
 func (v *hintVerifier) workingReplacements(path, wrong string, words []string) (good []string, why string) {
 	n := v.root.Find(path)
 	if n == nil || strings.Count(n.Text, wrong) != 1 {

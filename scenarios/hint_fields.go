@@ -12,8 +12,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// fieldSynonyms maps field names from other tools or other fault kinds to the fields that the user may mean. The value
-// that the user wrote determines which of them is suggested.
+// fieldSynonyms maps field names that other tools or other fault kinds use to the scenario fields that the user may
+// have meant. If there are several such fields, the value that the user wrote determines which field is suggested.
 var fieldSynonyms = map[string][]string{
 	"on": {"from"}, "from": {"on"}, "node": {"on", "from"}, "nodes": {"on", "from"}, "target": {"on", "from"},
 	"source": {"from"}, "src": {"from"}, "destination": {"to"}, "dst": {"to"},
@@ -39,7 +39,7 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 	}
 	words := nearest.Words(key, s.fieldNames())
 	if words != nil {
-		// the key is a misspelling of this field, so do not also report the field as missing
+		// The key is a misspelling of the field words[0], so do not also report that field as missing.
 		d.failed = append(d.failed, joinPath(path, words[0]))
 	}
 	if known {
@@ -94,8 +94,8 @@ func abbreviateValue(n *yamldoc.Node) string {
 	return cmp.Or(n.Raw, "...")
 }
 
-// movesIntoSiblings returns corrections that move the entry e of n into the sibling mappings that have a field of that
-// name.
+// correctionsIntoSiblings returns corrections that move the entry e of the mapping n one level down, into each nested
+// mapping of n that has a field of the same name.
 func (s *spec) movesIntoSiblings(n *yamldoc.Node, e yamldoc.Entry, from location) (out []correction) {
 	for _, f := range s.fields {
 		inner := f.spec.field(e.Key)
@@ -110,7 +110,8 @@ func (s *spec) movesIntoSiblings(n *yamldoc.Node, e yamldoc.Entry, from location
 	return out
 }
 
-// movesToAncestors returns corrections that move an entry into the enclosing mappings that have a field of that name.
+// correctionsIntoAncestors returns corrections that move the entry at from up into each enclosing mapping that has a
+// field of the same name.
 func (d *decoder) movesToAncestors(from location) (out []correction) {
 	for _, l := range slices.Backward(d.enclosing[:len(d.enclosing)-1]) {
 		if l.spec.field(from.key) == nil {
@@ -120,10 +121,10 @@ func (d *decoder) movesToAncestors(from location) (out []correction) {
 		c.hint = fmt.Sprintf("%s is a field of %s, at the same level as %s",
 			from.key, lastName(l.path), nextName(l.path, from.parent))
 		if l.node.Entry(from.key) == nil {
-			// the key is one level too low, so do not also report it as missing
+			// The user wrote the key too deep. Do not also report it as missing from the enclosing mapping.
 			d.failed = append(d.failed, c.to.path())
 		}
-		// if the top level already has this key, such as name or version, the user meant something else
+		// If the top level already has this key, such as name or version, the user did not mean the top-level field.
 		if l.node.Entry(from.key) == nil || l.path != "" {
 			c.name = from.key + " in " + lastName(l.path)
 			out = append(out, c)
@@ -132,10 +133,10 @@ func (d *decoder) movesToAncestors(from location) (out []correction) {
 	return out
 }
 
-// movesElsewhere returns corrections that move an entry to the other fields called name.
+// correctionsIntoOtherMappings returns corrections that move the entry e to the field called name of another mapping.
 func (d *decoder) movesElsewhere(e yamldoc.Entry, from location, name string) (out []correction) {
 	for _, l := range d.nearestWithField(name) {
-		// a name that contains a dot would make the suggested path ambiguous
+		// Skip a name that contains a dot, because it would make the suggested path ambiguous.
 		if l.path == from.parent || strings.Contains(name, ".") {
 			continue
 		}
@@ -153,8 +154,8 @@ func (d *decoder) movesElsewhere(e yamldoc.Entry, from location, name string) (o
 // maxFieldCandidates is the maximum number of fields of the same name that are tried as corrections.
 const maxFieldCandidates = 6
 
-// nearestWithField returns the mappings that have a field called name, the nearest first. Inside a list item, such as a
-// fault, the search does not leave that item.
+// nearestMappingsWithField returns the mappings that have a field called name, sorted by their distance from the
+// mapping that is being decoded. Inside a list item, such as a fault, the search does not leave that item.
 func (d *decoder) nearestWithField(name string) (out []mappingRef) {
 	for _, l := range slices.Backward(d.enclosing) {
 		for _, found := range l.spec.mappingsWithField(name, l.path) {
@@ -186,9 +187,9 @@ func (s *spec) mappingsWithField(name, path string) (out []mappingRef) {
 	return out
 }
 
-// offerShapeCorrections attaches corrections to the most recent error, which is about a value of the wrong shape. The
-// corrections wrap the value in a list, make it the first field of a mapping, or move it to another field of the same
-// name.
+// offerShapeCorrections attaches corrections to the most recent error, which is about a value of the wrong YAML type
+// (scalar, list or mapping). The corrections wrap the value in a list, make it the first field of a mapping, or move it
+// to another field of the same name.
 func (d *decoder) offerShapeCorrections(n *yamldoc.Node, s *spec, path string) {
 	if len(d.enclosing) == 0 || len(d.errs) > maxErrors || d.errs[len(d.errs)-1].Hint != "" {
 		return
@@ -224,7 +225,8 @@ func (d *decoder) reportMissingField(n *yamldoc.Node, f field, path string) {
 	}
 	words := f.name + ": " + f.spec.leaf.example
 	hint := "write " + words
-	if lastName(path) == "memory.limit" { // no memory limit suits every store and load
+	// No example of a memory limit suits every store and load, so qualify the hint.
+	if lastName(path) == "memory.limit" {
 		hint += " if the load fills that much; otherwise use memory.pressure, which needs no limit"
 	}
 	d.offerCorrections("", correction{hint: hint, name: words, to: to, value: scalarNode(f.spec.leaf.example)})

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/nearest"
 )
 
-// An unknownPathError reports that an override's path contains an unknown field.
+// An unknownPathError reports that the path of a --set override contains an unknown field.
 type unknownPathError struct {
 	hintedError
 	guesses     []pathGuess // paths that the user may have meant, the most likely first
@@ -18,11 +18,12 @@ type unknownPathError struct {
 
 func (u *unknownPathError) Unwrap() error { return &u.hintedError }
 
-// A pathGuess is a path that the user may have meant. shown is the part of the path that a hint prints.
+// A pathGuess is an override path that the user may have meant. displayText is the part of the path that a hint prints.
 type pathGuess struct{ path, shown string }
 
-// unknownPath returns the error for a path whose prefix done exists but whose remainder rest does not. sp is the spec
-// at done. The error's guesses are fields of the same name elsewhere, and fields of sp with a similar name.
+// newUnknownPathError returns the error for an override path that starts with the valid path prefix and continues with
+// the invalid remainder rest. sp is the spec at prefix. The error suggests fields of the same name elsewhere in the
+// scenario, and fields of sp with a similar name.
 func (doc *document) unknownPath(sp *spec, rest, done string) *unknownPathError {
 	name := rest
 	if i := strings.IndexAny(rest, ".["); i > 0 {
@@ -51,7 +52,8 @@ func (doc *document) unknownPath(sp *spec, rest, done string) *unknownPathError 
 	return u
 }
 
-// pathHint returns the hint for the first guess that accepts value without a new error.
+// hintForUnknownPath returns a hint that suggests the first path in u.guesses that can be set to value without a new
+// error. If no path can, the hint names the first path and its error, or else lists the valid fields.
 func (doc *document) pathHint(u *unknownPathError, value string) string {
 	errorsOf := func(doc *document) Errors {
 		doc.resolveTracePaths()

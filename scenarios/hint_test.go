@@ -12,6 +12,7 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
+// parseErrors parses src with the overrides in set, and returns only the errors.
 func parseErrors(src string, set ...string) Errors {
 	_, _, err := parse([]byte(src), "x.yaml", set)
 	errs, _ := errors.AsType[Errors](err)
@@ -58,8 +59,8 @@ type mutatedScenario struct {
 	parent, key string
 }
 
-// moved returns a copy of the scenario in which the entry has the given parent and key. If text is not empty, it
-// replaces the entry's value. If key is empty, the entry is removed.
+// withEntryMoved returns a copy of the scenario in which the entry at s.parent and s.key is moved to the given parent
+// and key. If text is not empty, it replaces the entry's value. If key is empty, the entry is removed.
 func (s mutatedScenario) moved(parent, key, text string) mutatedScenario {
 	root := s.root.Clone()
 	n := root.Find(s.parent)
@@ -76,8 +77,9 @@ func (s mutatedScenario) moved(parent, key, text string) mutatedScenario {
 	return mutatedScenario{root, parent, key}
 }
 
-// generateMistakes returns scenarios that each misspell, misplace or omit one field below path, misspell its value, or
-// drop its unit. It skips the fields in seen.
+// generateMistakes returns variants of the scenario root, each with one mistake in a field below path. The field is
+// misspelled, misplaced or omitted, or its value is misspelled or lacks its unit. ancestors lists the paths of the
+// enclosing mappings. Fields in seen are skipped.
 func generateMistakes(root *yamldoc.Node, path string, above []string, seen map[string]bool) (out []mutatedScenario) {
 	n := root.Find(path)
 	for i := range n.Items {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/report/lessons"
 )
 
-// TestLessonsShowACulpritAndItsFix checks that each lesson has expectations for the baseline, the slowdown, the
+// The test checks that each tutorial scenario of `brownout learn` has expectations for the baseline, the slowdown, the
 // diagnosis and the fix.
 func TestLessonsShowACulpritAndItsFix(t *testing.T) {
 	all := ListLessons()

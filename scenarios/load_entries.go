@@ -19,32 +19,40 @@ import (
 
 // Limits and defaults of timeline.load.
 const (
-	maxLoadEntries  = 1000
-	maxPercentOfMax = 10_000 // percent of the calibrated maximum throughput; above 100 to allow overload
+	maxLoadEntries = 1000
+	// maxPercentOfPeak is the highest rate of a load entry, in percent of the measured maximum throughput. It is above
+	// 100 to allow overload.
+	maxPercentOfMax = 10_000
 	defaultClients  = 16
 	maxBurstClients = 256 // upper limit for the default number of clients
 )
 
-// A LoadEntry is one entry of the timeline's load. A zero field leaves that property of the workload unchanged.
+// A LoadEntry is a temporary change of the client load, such as a burst or a ramp. A zero field leaves that property of
+// the workload unchanged.
 type LoadEntry struct {
-	At   time.Duration // start time, from the end of the baseline
+	At   time.Duration // start time, counted from the end of the baseline phase
 	For  time.Duration // duration; required
 	Name string        // optional name by which expectations refer to the entry
 
-	Factor float64 // rate as a multiple of the workload's
-	Rate   float64 // operations per second
-	OfMax  float64 // percent of the calibrated maximum throughput
-	Idle   bool    // the rate is 0, so no operations are sent
+	Factor float64 // rate as a multiple of the workload's rate
+	Rate   float64 // rate in operations per second
+	OfMax  float64 // rate in percent of the measured maximum throughput
+	Idle   bool    // whether the rate is 0, so that no operations are sent
 
-	Mix     []plan.Share
-	Value   int64 // size of a written value in bytes
-	Keys    Keys  // key distribution; Count restricts the load to the first keys of the workload
+	// Mix is the fraction of each kind of operation.
+	Mix   []plan.Share
+	Value int64 // size of a written value in bytes
+	Keys  Keys  // key distribution; a Count of N restricts the load to the workload's first N keys
+	// Profile describes how the load moves from the workload's values to the entry's. If it is nil, the entry's values
+	// apply throughout.
 	Profile *plan.Profile
 	Line    int // line number in the file
 }
 
+// loadEntryID returns the ID of the load entry at index i, such as l1.
 func loadID(i int) string { return "l" + strconv.Itoa(i+1) }
 
+// loadEntriesSpec returns the spec that decodes the list timeline.load into entries.
 func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
 	return &spec{doc: "load changes, such as bursts and ramps", maxItems: maxLoadEntries, item: func(int) *spec {
 		*entries = append(*entries, LoadEntry{})
@@ -81,6 +89,7 @@ func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
 	}}
 }
 
+// setRate parses a rate such as 10x, 4000/s or 80% of max, and sets the matching field of e.
 func (e *LoadEntry) setRate(text string) error {
 	if v, err := quantity.ParseFactor(text); err == nil {
 		e.Factor = v
@@ -97,8 +106,8 @@ func (e *LoadEntry) setRate(text string) error {
 	return err
 }
 
-// toLoadChange converts the entry to a [plan.LoadChange]. ops lists the workload's operations in the order that the mix
-// must have.
+// toLoadChange converts the entry to a [plan.LoadChange]. ops lists the workload's operations, and determines the order
+// of the operation mix in the result.
 func (e LoadEntry) toLoadChange(ops []string) plan.LoadChange {
 	c := plan.LoadChange{
 		Factor: e.Factor, Rate: e.Rate, OfMax: e.OfMax / 100, Idle: e.Idle, Mix: sharesInOrder(e.Mix, ops),
@@ -108,7 +117,8 @@ func (e LoadEntry) toLoadChange(ops []string) plan.LoadChange {
 	return c
 }
 
-// loadEntries returns the plan's load entries in the file's order.
+// resolveLoadEntries converts the entries of timeline.load to their plan form, in the order of the file. The times in
+// the result count from the start of the run.
 func (s *Scenario) loadEntries(baselineEnd time.Duration) (out []plan.LoadEntry) {
 	row, _ := s.Workload.catalogEntry() // validation has checked the kind
 	for i, e := range s.Timeline.Load {
@@ -120,9 +130,9 @@ func (s *Scenario) loadEntries(baselineEnd time.Duration) (out []plan.LoadEntry)
 	return out
 }
 
-// defaultClients returns the default number of clients. It grows with the highest rate of the load entries, so that the
-// clients do not limit a burst. It does not grow for a user's program, whose clients may be processes and whose
-// connections may be limited.
+// defaultClientCount returns the default number of clients. The number grows with the highest rate of the load entries,
+// so that the clients do not limit a burst. It does not grow if the target is a user's program, because each client may
+// then be a process, and the program may limit its connections.
 func (s *Scenario) defaultClients() int {
 	factor := 1.0
 	base := s.Workload.Load
@@ -142,7 +152,8 @@ func (s *Scenario) defaultClients() int {
 	return int(min(defaultClients*factor, maxBurstClients))
 }
 
-// conservativeMaxClients stays below the default connection limits of ZooKeeper (60) and PostgreSQL (100).
+// conservativeMaxClients is a number of clients that is below the default connection limits of ZooKeeper (60) and
+// PostgreSQL (100).
 const conservativeMaxClients = 48
 
 // maxPoolSize returns the size to which the client pool may grow if workload.load.clients is not set, or 0 if the pool
@@ -157,6 +168,7 @@ func (s *Scenario) maxPoolSize() int {
 	return max(conservativeMaxClients, s.Workload.Load.Clients)
 }
 
+// entryNameRegexp matches a valid name of a load entry or of an HTTP request.
 var validEntryName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`) })
 
 // loadProblems validates timeline.load.
@@ -187,6 +199,7 @@ func (s *Scenario) loadProblems() (out []problem) {
 	return append(s.overlapProblems(), s.zipfProblems()...)
 }
 
+// validate checks one load entry against the workload w. The paths of the returned problems are relative to the entry.
 func (e LoadEntry) problems(w *Workload) (out []problem) {
 	add := func(path, hint, format string, a ...any) {
 		out = append(out, problem{path: path, hint: hint, msg: fmt.Sprintf(format, a...)})
@@ -245,7 +258,7 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 	return out
 }
 
-// sendsOperation reports whether the mix of the workload or of a load entry contains the operation op.
+// sendsOperation reports whether the workload or any load entry has a positive share of the operation op.
 func (s *Scenario) sendsOperation(op string) bool {
 	return sharesInOrder(s.Workload.Mix, []string{op}) != nil ||
 		slices.ContainsFunc(s.Timeline.Load,

@@ -10,8 +10,7 @@ import (
 	"brownout/faults"
 )
 
-// TestLocateAddsPositionsToRefusedFaults checks that the positions refer to the user's file, even if overrides add
-// lines.
+// The test checks that the positions refer to the user's file, even if --set overrides add lines to the text.
 func TestLocateAddsPositionsToRefusedFaults(t *testing.T) {
 	const src = `version: 1
 name: big

@@ -10,13 +10,15 @@ import (
 	"brownout/internal/target/kv"
 )
 
-// Types of the run engine and of long-running clusters.
+// Aliases for types of the internal packages that execute runs and manage long-running clusters.
 type (
-	Options      = session.Options          // options of [Run]
-	StartOptions = livecluster.StartOptions // options of [StartServer]
-	Remote       = livecluster.Remote       // a client of a running cluster
-	Captured     = livecluster.Captured     // the counters that [Capture] returns
-	NoPlaceError = livecluster.NoPlaceError // the error for an unknown node name
+	Options      = session.Options          // Options holds the options of [Run].
+	StartOptions = livecluster.StartOptions // StartOptions holds the options of [StartServer].
+	Remote       = livecluster.Remote       // Remote is a client that controls a running cluster.
+	// Captured counts the frames and bytes that [Capture] wrote, and the frames that it missed.
+	Captured = livecluster.Captured
+	// NoPlaceError reports that a running cluster has no node of the requested name.
+	NoPlaceError = livecluster.NoPlaceError
 )
 
 // Run runs a plan and records it in o.Dir, even after an error or an interrupt. It does not compute a verdict. An error
@@ -44,22 +46,25 @@ func Running() ([]string, error) { return livecluster.Running() }
 // Connect finds the running cluster called id, or the only one if id is "".
 func Connect(id string) (*Remote, error) { return livecluster.Connect(id) }
 
-// Ask sends one kvserver command to a running cluster and returns the reply and the node that sent it.
+// Ask sends one command to a running cluster of the built-in store kvserver. It returns the reply, and the name of the
+// node that sent the reply.
 func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node string, err error) {
 	return livecluster.Ask(ctx, info, words)
 }
 
-// Enter runs argv (a shell if empty) in the namespaces of a node or of "client", and returns its exit code.
+// Enter runs argv, or a shell if argv is empty, in the Linux namespaces of the named node, and returns the exit code.
+// The name "client" selects the clients' namespaces.
 func Enter(ctx context.Context, info Info, node string, argv []string) (int, error) {
 	return livecluster.Enter(ctx, info, node, argv)
 }
 
-// Probe measures the links between two nodes of a running cluster.
+// Probe measures the network links between the nodes a and b of a running cluster.
 func Probe(ctx context.Context, info Info, a, b string, opt faults.PathOptions) ([]faults.Path, error) {
 	return livecluster.Probe(ctx, info, a, b, opt)
 }
 
-// Capture writes the frames between two nodes of a running cluster to w as pcapng, until ctx ends.
+// Capture writes the network frames between the nodes a and b of a running cluster to w in pcapng format, until ctx
+// ends.
 func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Captured, err error) {
 	return livecluster.Capture(ctx, info, a, b, w)
 }

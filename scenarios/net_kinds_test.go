@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestTheOnlyFollowerHasNoLinkToItself uses two nodes, so that there is exactly one follower.
+// The test uses two nodes, so that there is exactly one follower.
 func TestTheOnlyFollowerHasNoLinkToItself(t *testing.T) {
 	for _, words := range []string{"from: followers, to: followers", "from: one follower, to: all but leader"} {
 		src := strings.NewReplacer("nodes: 3", "nodes: 2", "disk.delay: {on: leader, op: fsync, add: 20ms}",

@@ -9,9 +9,10 @@ import (
 	"brownout/internal/workload"
 )
 
-// maxOpsCacheEntries is the maximum size of the cache of [describeOps].
+// maxOpsCacheEntries is the maximum number of entries in opsCache.
 const maxOpsCacheEntries = 64
 
+// An opsCacheKey holds the inputs that determine the operations of a plan.
 type loadAndSeed struct {
 	load string // the load encoded as JSON
 	seed uint64
@@ -22,8 +23,8 @@ var (
 	opsCache   = map[loadAndSeed]plan.Ops{}
 )
 
-// describeOps is [workload.Describe] with a cache. Hashing the operations is most of the cost of a plan, and the plans
-// of a suite or a campaign often share their load.
+// describeOpsCached is like [workload.Describe], but caches its results. Hashing the generated operations takes most of
+// the time needed to resolve a plan, and the plans of a test suite or a series of runs often have the same load.
 func describeOps(l plan.Load, seed uint64) plan.Ops {
 	encoded, err := json.Marshal(l)
 	if err != nil {
