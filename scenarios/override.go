@@ -19,9 +19,9 @@ type override struct {
 	text string // PATH=VALUE as the user wrote it
 }
 
-// applyOverrides writes each override into the document's text and parses the text again, so that the result is a
-// complete scenario file. Comments, field order and the user's line numbers are preserved. If the tree already differs
-// from the text, the overrides change only the tree.
+// applyOverrides applies the --set arguments in set. It writes each override into doc.text and parses the text again,
+// so that the result is a complete scenario file. Comments, field order and the user's line numbers are preserved. If
+// the YAML tree already differs from the text, the overrides change only the tree.
 func (doc *document) applyOverrides(set []string) (errs Errors) {
 	maskOverrides(set)
 	for _, text := range set {
@@ -80,7 +80,8 @@ func (doc *document) applyOverride(text string) error {
 	return nil
 }
 
-// normalizePath converts an override's path to the spelling that the tree uses.
+// normalizePath converts the path of a --set override to the spelling that the YAML tree uses: operation names in lower
+// case, and list indexes in brackets.
 func normalizePath(path string) string {
 	path = strings.TrimSpace(path)
 	if strings.HasPrefix(path, "workload.mix.") {
@@ -89,13 +90,13 @@ func normalizePath(path string) string {
 	return dottedIndex().ReplaceAllString(path, "$1[$2]")
 }
 
-// dottedIndex matches timeline.load.0, which means timeline.load[0].
+// dottedIndexRegexp matches a list index that is written after a dot, as in timeline.load.0 for timeline.load[0].
 var dottedIndex = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(timeline\.(?:faults|load|actions|fixes)|expect|checks)\.([0-9]+)\b`)
 })
 
-// setInTree puts a YAML value into the tree at t. The new nodes get the position of the node that they replace or are
-// added to.
+// setInTree parses a YAML value and stores it in the tree at the site t. The new nodes get the source position of the
+// node that they replace or are added to.
 func (t overrideSite) setInTree(yaml string) error {
 	n, err := yamldoc.Parse(yaml)
 	if err != nil {
@@ -120,15 +121,16 @@ func (t overrideSite) setInTree(yaml string) error {
 	return nil
 }
 
-// An overrideSite is the place in the tree to which an override applies.
+// An overrideSite is the place in a YAML tree that a --set override changes.
 type overrideSite struct {
-	node    *yamldoc.Node  // node to replace or, if missing is not empty, the mapping to add to
-	entry   *yamldoc.Entry // entry that holds node; nil if node is not in a mapping
-	missing []string       // fields of the path that do not yet exist below node
-	spec    *spec          // spec of the value
+	node    *yamldoc.Node  // the node to replace or, if missingFields is not empty, the mapping to add to
+	entry   *yamldoc.Entry // the mapping entry that holds node; nil if node is not in a mapping
+	missing []string       // field names of the override's path that do not exist yet below node
+	spec    *spec          // describes the values that are valid at the override's path
 }
 
-// findSite follows an override's path through both the scenario's spec and the document's tree.
+// findOverrideSite returns the place in the document's YAML tree that an override of path changes. It returns an error
+// if scenarios have no such path, or if the path does not fit the document.
 func (doc *document) findSite(path string) (overrideSite, error) {
 	sp := scenarioSpec(new(Scenario))
 	t := overrideSite{node: doc.root}
@@ -183,8 +185,8 @@ func (doc *document) findSite(path string) (overrideSite, error) {
 	return t, nil
 }
 
-// otherFaultKind returns the fault kind of the timeline entry n, for an override that names the fault kind requested.
-// It returns "" if requested is not a fault kind or if n has none.
+// otherFaultKind returns the fault kind that the timeline entry n has, for an override that names the different fault
+// kind requested. It returns "" if requested is not a fault kind, or if n has no fault kind.
 func otherFaultKind(n *yamldoc.Node, requested string) string {
 	if _, ok := plan.KindNamed(requested); !ok {
 		return ""
@@ -215,7 +217,8 @@ func (s *spec) matchField(path string) (*field, string) {
 	return nil, ""
 }
 
-// cutListIndex parses "[2].more" and returns 2 and ".more". done is the path of the list, for the error message.
+// cutListIndex splits a leading list index off rest. For "[2].more" it returns 2 and ".more". listPath is the path of
+// the list, for the error message.
 func cutListIndex(rest, done string) (int, string, error) {
 	i, after, ok := yamldoc.CutIndex(rest)
 	if !ok {
@@ -242,7 +245,7 @@ func asYAML(value string) (string, error) {
 	return strconv.Quote(value), nil
 }
 
-// setInText writes value into the document's text at t.
+// setInText writes value into doc.text at the site t.
 func (doc *document) setInText(t overrideSite, value string) error {
 	if len(t.missing) > 0 {
 		return doc.insertFields(t, value)
@@ -254,7 +257,8 @@ func (doc *document) setInText(t overrideSite, value string) error {
 	if doc.text[from-1] == ':' {
 		value = " " + value
 	}
-	lost := strings.Count(doc.text[from:to], "\n") // keep the line numbers of the following lines
+	// Count the line breaks of the old value and keep them, so that the following lines keep their numbers.
+	lost := strings.Count(doc.text[from:to], "\n")
 	doc.text = doc.text[:from] + value + strings.Repeat("\n", lost) + doc.text[to:]
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+// mixedStyleScenario is a scenario that mixes many YAML styles: block and flow syntax, quotes, comments and an empty
+// field.
 const mixedStyleScenario = `# a comment stays
 version: 1
 name: "styled" # and this one
@@ -41,7 +43,7 @@ func TestOverridesPreserveTheRestOfTheFile(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		set      []string
-		old, new string // the expected change of the text
+		old, new string // the overrides must replace the text old with the text new
 	}{
 		{"a value", []string{"target.nodes=5"}, "nodes: 3", "nodes: 5"},
 		{"a quoted value", []string{"name=other"}, `name: "styled"`, "name: other"},

@@ -16,10 +16,12 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// Load reads the scenario file or built-in scenario named arg and applies the overrides in set, each PATH=VALUE. It
-// also returns a source that parses to the same scenario by itself: with the overrides applied, and flattened if the
-// file extends another or uses variables. The source has references to variables in place of secrets.
-// All validation errors are returned as one [Errors].
+// Load reads the scenario file or built-in scenario named arg, and applies the overrides in set, each of the form
+// PATH=VALUE. All validation errors are returned as one [Errors].
+//
+// Load also returns a self-contained YAML source that parses to the same scenario. In that source the overrides are
+// applied, parent files are merged in, and environment variables are expanded. Each secret is replaced by a reference
+// to an environment variable.
 func Load(arg string, set []string) (*Scenario, []byte, error) {
 	src, name, err := readScenario(arg)
 	if err != nil {
@@ -103,6 +105,7 @@ func Parse(src []byte, name string) (*Scenario, error) {
 	return s, err
 }
 
+// parse is like [Load], but for the content src of a file called name.
 func parse(src []byte, name string, set []string) (*Scenario, []byte, error) {
 	doc, errs := openDocument(src, name)
 	if errs != nil {
@@ -111,23 +114,34 @@ func parse(src []byte, name string, set []string) (*Scenario, []byte, error) {
 	return doc.load(src, set)
 }
 
-// A document is the text of a scenario file and its YAML tree, with the overrides that have been applied so far.
+// A document holds the text of a scenario file and its YAML tree, with the --set overrides that have been applied so
+// far.
 type document struct {
+	// name is the file name in error messages.
 	name          string
 	text          string
 	root          *yamldoc.Node
 	overrides     []override // overrides that have been applied
 	insertedLines []int      // numbers of the lines that overrides have added to the text
 
-	treeDiffers      bool // the tree differs from the text, so overrides change the tree
-	hasExternalInput bool // the tree depends on another file or on the environment
-	hadSecrets       bool // the text contains secrets, possibly only in x- blocks
-	analysisOnly     bool // the document is a stored source that will not run, so its variable references are not expanded
-	clusterOnly      bool // the document is loaded by [LoadCluster]
-	parents          []parent
+	// treeDiffersFromText is true if root is not simply the parsed text, for example because aliases or variables were
+	// expanded. Overrides then change root instead of text.
+	treeDiffers      bool
+	hasExternalInput bool // whether root depends on another file or on environment variables
+	// hadSecrets is true if the file contains secrets, even if they are only under the ignored keys that start with
+	// "x-".
+	hadSecrets bool
+	// analysisOnly is true for a stored copy of a file that is loaded only to analyze recorded runs. Its variable
+	// references are not expanded.
+	analysisOnly bool
+	clusterOnly  bool // whether the document was loaded by [LoadCluster]
+	// parents lists the files that the document inherits from through extends, the direct parent first.
+	parents []parent
 	// extendsLine is the line of the file's extends field, or 0 if it has none.
-	extendsLine  int
-	sweepSecrets *secret.Set // secrets of the sweep that this document is a setting of; may be nil
+	extendsLine int
+	// sweepSecrets holds the secrets of the sweep file from which this document was generated. It is nil for an
+	// ordinary scenario.
+	sweepSecrets *secret.Set
 }
 
 // parseText parses doc.text into doc.root.
@@ -138,7 +152,8 @@ func (doc *document) parseText() (err error) {
 	return err
 }
 
-// load applies overrides and returns the scenario and its source. original is the file as it was read.
+// load applies the overrides in set, and returns the validated scenario and a self-contained source for it. original is
+// the content of the file as it was read.
 func (doc *document) load(original []byte, set []string) (*Scenario, []byte, error) {
 	errs := doc.applyOverrides(set)
 	src := doc.storedSource(original)
@@ -158,7 +173,7 @@ func (doc *document) load(original []byte, set []string) (*Scenario, []byte, err
 	return s, src, nil
 }
 
-// clone returns a copy that overrides can change.
+// clone returns a copy of the document. Overrides can be applied to the copy without changing doc.
 func (doc *document) clone() *document {
 	out := *doc
 	out.root = doc.root.Clone()
@@ -169,8 +184,8 @@ func (doc *document) clone() *document {
 
 func (doc *document) lines() []string { return strings.Split(doc.text, "\n") }
 
-// userLine converts a line number of the text to the line number in the user's file. It returns 0 for a line that an
-// override added, and the line of the extends field for an inherited line.
+// userLine converts a line number of doc.text to the line number in the user's file. It returns 0 for a line that an
+// override added. For a line of a parent file, it returns the line of the extends field.
 func (doc *document) userLine(line int) int {
 	if from, _ := doc.origin(line); from != doc {
 		return doc.extendsLine
@@ -187,8 +202,8 @@ func (doc *document) userLine(line int) int {
 	return line - before
 }
 
-// yamlError converts a YAML syntax error to an [Error]. If a nearby line has a character that only looks like ASCII,
-// the error points at that character.
+// yamlError converts a YAML syntax error to an [Error]. If a nearby line has a Unicode character that looks like ASCII,
+// such as a curly quote, the error points at that character.
 func (doc *document) yamlError(err error) *Error {
 	var y *yamldoc.Error
 	if !errors.As(err, &y) {
@@ -211,7 +226,7 @@ func (doc *document) yamlError(err error) *Error {
 	return doc.locateError(e)
 }
 
-// errorAt returns err with the position of n.
+// errorAt converts err to an [Error] that has the position of the YAML node n.
 func (doc *document) errorAt(n *yamldoc.Node, err error) *Error {
 	p := problemAt("", err)
 	return doc.locateError(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: p.msg, Hint: p.hint})
@@ -238,14 +253,15 @@ func (doc *document) locateError(e *Error) *Error {
 				hint += "; " + e.Hint
 			}
 			e.Hint = hint
-			e.suggestion = nil // verifying it would replace this hint
+			// Drop the suggestion, because verifyHints would otherwise replace the hint about the character.
+			e.suggestion = nil
 		}
 	}
 	return e
 }
 
-// resolveTracePaths makes the @FILE parameters of faults relative to the scenario's directory, so that they do not
-// depend on the working directory.
+// resolveTracePaths prepends the scenario's directory to each relative @FILE parameter of a fault, so that the
+// parameter does not depend on the working directory.
 func (doc *document) resolveTracePaths() {
 	dir := filepath.Dir(doc.name)
 	faults := doc.root.Find("timeline.faults")
@@ -266,7 +282,8 @@ func (doc *document) resolveTracePaths() {
 	}
 }
 
-// decodeScenario decodes and validates the tree, and verifies the hints of its errors.
+// decodeScenario decodes and validates the document's YAML tree. If there are errors, it replaces the hints that would
+// lead to another error.
 func (doc *document) decodeScenario() (*Scenario, Errors) {
 	doc.resolveTracePaths()
 	d := &decoder{spans: map[string]sourceSpan{}}
@@ -282,6 +299,8 @@ func (doc *document) errorsWithTree(root *yamldoc.Node) Errors {
 	return errs
 }
 
+// decodeAndValidate decodes the document's YAML tree with d, fills in the defaults and validates the result. The errors
+// are sorted by position.
 func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
 	s := &Scenario{ClusterOnly: doc.clusterOnly}
 	d.decode(doc.root, scenarioSpec(s), "")
@@ -307,7 +326,8 @@ func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
 		}
 		return a.Col - b.Col
 	})
-	d.errs = slices.CompactFunc(d.errs, func(a, b *Error) bool { // an anchored value is decoded once for each alias
+	// Remove duplicate errors. A value with a YAML anchor is decoded once for each alias of it.
+	d.errs = slices.CompactFunc(d.errs, func(a, b *Error) bool {
 		return doc.treeDiffers && a.Line == b.Line && a.Col == b.Col && a.Msg == b.Msg
 	})
 	for i, e := range d.errs {

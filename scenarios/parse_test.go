@@ -15,6 +15,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// smallScenario is a short valid scenario. Many tests derive their input from it.
 const smallScenario = `version: 1
 name: small
 target: {kind: kvserver, nodes: 3}
@@ -126,8 +127,8 @@ func TestClosedLoadAcceptsShorthandAndMapping(t *testing.T) {
 	}
 }
 
-// invalidEdits lists replacements that each make smallScenario invalid. The error must point at the text in the field
-// at.
+// invalidEdits lists text replacements, from old to new, that each make smallScenario invalid. at is the text that the
+// error must point at. msg and hint are substrings of the expected message and hint.
 var invalidEdits = []struct{ old, new, at, msg, hint string }{
 	{"recovery: 1s", "recovry: 1s", "recovry", `unknown field "recovry"`, `did you mean "recovery"?`},
 	{"name: small", "name: small\nname: other", "name", "duplicate field name; first defined on line 2", ""},
@@ -446,8 +447,8 @@ func TestErrorsPointAtTheInvalidText(t *testing.T) {
 	}
 }
 
-// TestLoopDeviceAndSlowFSFaultsCannotBeCombined checks that a provider that needs a loop device can be combined with disk faults that do
-// not need slowfs, but not with those that do.
+// The test checks that a fault whose injection mechanism needs a loop device can be combined with other disk faults,
+// unless those faults need slowfs, brownout's FUSE file system.
 func TestLoopDeviceAndSlowFSFaultsCannotBeCombined(t *testing.T) {
 	for _, tt := range []struct{ otherFault, err string }{
 		{"disk.delay: {on: n1, add: 5ms}", ""},
@@ -467,7 +468,7 @@ func TestLoopDeviceAndSlowFSFaultsCannotBeCombined(t *testing.T) {
 	}
 }
 
-// TestPlainDiskRejectsFaultsThatNeedSlowFS checks which faults are accepted for each value of target.disk.
+// The test checks which faults are accepted for each value of target.disk.
 func TestPlainDiskRejectsFaultsThatNeedSlowFS(t *testing.T) {
 	for _, tt := range []struct{ disk, fault, err string }{
 		{"plain", "disk.delay: {on: leader, add: 5ms}", ""},
@@ -639,6 +640,7 @@ func TestOversizedFileErrorIncludesTheSize(t *testing.T) {
 	}
 }
 
+// deeplyNestedYAML returns n block mappings that are nested in each other.
 func deepIndent(n int) string {
 	var b strings.Builder
 	for i := range n {

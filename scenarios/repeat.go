@@ -16,14 +16,15 @@ const (
 	defaultRepeatGap   = 5 * time.Second // pause between repetitions if the timeline has no recovery phase
 )
 
-// Repeat repeats the timeline's faults, load entries and actions.
+// Repeat specifies how the timeline's faults, load entries and actions are repeated, as in a soak test.
 type Repeat struct {
-	For time.Duration // length of the fault phase; a repetition starts only if it fits completely
-	// Every is the time between the starts of two repetitions. The default is the end of the last entry, plus the
-	// length of the recovery phase or else 5s.
+	For time.Duration // total duration of the repetitions; a repetition starts only if it fits completely
+	// Every is the time between the starts of two repetitions. The default is the end time of the last entry plus a
+	// pause. The pause is the length of the recovery phase, or 5s if there is no recovery phase.
 	Every time.Duration
 }
 
+// repeatSpec returns the spec that decodes timeline.repeat. *repeat stays nil if the file lacks that field.
 func repeatSpec(repeat **Repeat) *spec {
 	r := &Repeat{}
 	length := durationSpec("how long the repetitions go on", "2h", &r.For)
@@ -37,15 +38,15 @@ func repeatSpec(repeat **Repeat) *spec {
 	}
 }
 
-// repetitions returns how many times the entries run, and at what interval. It returns nil if the timeline does not
-// repeat.
+// repetitions returns how many times the timeline's faults, load entries and actions run, and at what interval. It
+// returns nil if the timeline does not repeat.
 func (t Timeline) repetitions() *plan.Repeat {
 	if t.Repeat == nil {
 		return nil
 	}
 	_, end := t.entrySpan()
 	every := max(cmp.Or(t.Repeat.Every, end+cmp.Or(t.Recovery, defaultRepeatGap)), 1)
-	// An entry without a length must still start within the phase.
+	// If the last entry has no duration, add a nanosecond, so that it starts before the fault phase ends.
 	if slices.ContainsFunc(t.entries(), func(e timelineEntry) bool { return e.start == end }) {
 		end++
 	}
@@ -68,7 +69,8 @@ func repeatEntries[T any](entries []T, r *plan.Repeat, fieldsOf func(*T) (id *st
 	return out
 }
 
-// addRepetitions adds the second and later repetitions to a plan, and sorts its load entries.
+// addRepetitions adds the second and later repetitions of the faults and load entries to p, and sorts the load entries
+// by start time.
 func (t Timeline) addRepetitions(p *plan.Plan) {
 	p.Repeat = t.repetitions()
 	p.Faults = repeatEntries(p.Faults, p.Repeat, func(f *plan.Fault) (*string, *time.Duration, *time.Duration) {
@@ -79,6 +81,7 @@ func (t Timeline) addRepetitions(p *plan.Plan) {
 	slices.SortStableFunc(p.Load.Entries, func(a, b plan.LoadEntry) int { return cmp.Compare(a.Start, b.Start) })
 }
 
+// validateRepeat validates timeline.repeat against the entries that it repeats.
 func (t Timeline) repeatProblems() []problem {
 	r := t.Repeat
 	if r == nil {

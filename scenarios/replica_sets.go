@@ -8,13 +8,15 @@ import (
 	"brownout/internal/selector"
 )
 
-// replicaSetSpec returns the spec of the name of a group's or a service's replica set.
+// replicaSetSpec returns a spec that decodes the name of the replica set to which a node group or a Compose service
+// belongs.
 func replicaSetSpec(v *string) *spec {
 	return textSpec("its replica set; each set has its own leader, quorum and data, and its name is a selector "+
 		"(default: one set for each fixed primary)", "east", v)
 }
 
-// leadersSpec returns the spec of the number of leaders in a program's replica set.
+// leaderCountSpec returns a spec that decodes how many leaders a replica set of the user's program has: none, one or
+// many.
 func leadersSpec(p func() *plan.Program) *spec {
 	var value string
 	sp := textSpec("exec: number of leaders in a replica set (default: one, or as many as leader names)",
@@ -81,7 +83,7 @@ func (t *Target) validateReplicaSets() (out []problem) {
 	return out
 }
 
-// pathOf returns the path of a group's field in the scenario.
+// groupFieldPath returns the path in the scenario file at which the given field of the node group g is set.
 func (t *Target) pathOf(g plan.Group, field string) string {
 	switch {
 	case len(t.Groups) == 0, field == "leaders" && t.Program != nil && t.Program.Leaders != "":

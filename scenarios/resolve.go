@@ -24,20 +24,23 @@ func Resolve(s *Scenario, seed uint64, version string) (*plan.Plan, error) {
 	return resolve(s, seed, version, describeOps)
 }
 
-// ResolveBrief is like [Resolve], for callers that create many plans. The plan runs the same operations, but lists and
-// hashes only the first hundred, which saves most of the time.
+// ResolveBrief is a faster [Resolve], for callers that create many plans. The plan runs the same operations, but lists
+// and hashes only the first hundred of them, which saves most of the time.
 func ResolveBrief(s *Scenario, seed uint64, version string) (*plan.Plan, error) {
 	return resolve(s, seed, version, func(l plan.Load, seed uint64) plan.Ops {
 		return workload.DescribeFirst(l, seed, 100)
 	})
 }
 
-// noOps replaces the slow workload.Describe where the operations of a plan are not needed.
+// describeNoOps returns an empty list of operations. It replaces the slow workload.Describe where the operations of a
+// plan are not needed.
 func noOps(plan.Load, uint64) plan.Ops { return plan.Ops{} }
 
+// resolve implements [Resolve]. describe computes the plan's list and hash of the generated operations.
 func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, uint64) plan.Ops) (*plan.Plan, error) {
 	full := *s
-	// Only a Go literal still needs its compose file to be loaded; parsing does that for a scenario file.
+	// The compose file still has to be loaded if the scenario was built in Go code. For a scenario file, parsing has
+	// loaded it.
 	errs := full.Target.loadCompose(s.File)
 	if errs != nil {
 		return nil, errs
@@ -91,7 +94,8 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	return p, nil
 }
 
-// phases returns the phases of a run, given their end times. It omits phases of zero length.
+// phasesFromEndTimes returns the phases of a run, given the end times of the phases warmup, baseline, fault, fixed and
+// recovery. It omits phases of zero length.
 func phases(ends ...time.Duration) []plan.Phase {
 	out := []plan.Phase{}
 	var start time.Duration
@@ -105,8 +109,8 @@ func phases(ends ...time.Duration) []plan.Phase {
 }
 
 // resolve converts a fault to its plan form, with times that count from the start of the run and with the default
-// parameters of its kind. Selectors remain text, because roles are known only when the fault is injected. Only the keys
-// in selectors are replaced by their shards.
+// parameters of its kind. Node selectors remain text, because the nodes' roles are known only when the fault is
+// injected. A selector that names a key is changed to name that key's shard.
 func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault {
 	k, _ := plan.KindNamed(f.Kind) // validation has checked the kind
 	withShards := func(words string) string { return keysToShards(words, shards) }
@@ -129,7 +133,8 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 			r.Params[p.Key()] = v
 		}
 	}
-	if f.Kind == "process.pause" && f.Params.Has("process") { // a freezer cannot stop selected processes only
+	// A cgroup freezer cannot stop only some of a node's processes.
+	if f.Kind == "process.pause" && f.Params.Has("process") {
 		r.Provider = "sigstop"
 	}
 	for _, shape := range []string{"isolate", "bridge"} {
@@ -140,12 +145,14 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 	return r
 }
 
-// keysToShards replaces the keys in a selector with their shards.
+// keysToShards replaces each key name in a node selector with the key's shard. For example, "leader of key a" may
+// become "leader of shard 2".
 func keysToShards(words string, shards plan.Slots) string {
 	return selector.InShards(words, func(key string) int { return shards.Shard(slots.Of(key)) })
 }
 
-// withDefaultDuty returns a copy of a profile in which a flap has the default duty cycle if it sets none.
+// withDefaultDutyCycle returns a copy of the intensity profile p. If p is an on/off cycle without a duty cycle, the
+// copy has the default duty cycle.
 func withDefaultDuty(p *plan.Profile) *plan.Profile {
 	if p == nil {
 		return nil
@@ -157,8 +164,9 @@ func withDefaultDuty(p *plan.Profile) *plan.Profile {
 	return &profile
 }
 
-// hasDefault reports whether the default of the omitted parameter p applies, considering the given parameters. It does
-// not apply if p has no effect without another parameter that is missing, or if an alternative to p is given.
+// defaultApplies reports whether the default value of the omitted fault parameter p applies, considering the parameters
+// that the user has given. The default does not apply if p needs another parameter that is missing, or if an
+// alternative to p is given.
 func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
 	has := func(name string) bool {
 		other, _ := findParam(k, name)
@@ -167,8 +175,8 @@ func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
 	return p.Default != "" && (p.With == nil || slices.ContainsFunc(p.With, has)) && (p.Unless == "" || !has(p.Unless))
 }
 
-// planLoad converts the workload to a [plan.Load]. The mix is put in the catalog's order, so that reordering the fields
-// of a file does not change the generated operations.
+// planLoad converts the workload to a [plan.Load]. It sorts the operation mix into the fixed order of the workload
+// kind, so that reordering the fields of a file does not change the generated operations.
 func (s *Scenario) planLoad() plan.Load {
 	w := s.Workload
 	if !w.Source().Adjustable {
@@ -189,7 +197,8 @@ func (s *Scenario) planLoad() plan.Load {
 	return l
 }
 
-// distParams returns the zipf exponent and the hot key's share. Each is 0 for another distribution.
+// distributionParams returns the exponent of a Zipf distribution, and the fraction of the operations that use the hot
+// key. Each result is 0 if the keys have a different distribution.
 func (k Keys) distParams() (zipf, hot float64) {
 	switch k.Dist {
 	case "zipf":
@@ -200,7 +209,8 @@ func (k Keys) distParams() (zipf, hot float64) {
 	return 0, 0
 }
 
-// sharesInOrder returns the positive shares that mix has for the operations ops, in the order of ops.
+// sharesInOrder returns the elements of mix that have a positive share and whose operation is in ops, in the order of
+// ops.
 func sharesInOrder(mix []plan.Share, ops []string) (out []plan.Share) {
 	for _, kind := range ops {
 		if i := slices.IndexFunc(mix, func(m plan.Share) bool { return m.Kind == kind && m.P > 0 }); i >= 0 {
@@ -210,11 +220,12 @@ func sharesInOrder(mix []plan.Share, ops []string) (out []plan.Share) {
 	return out
 }
 
-// literalHash returns the SHA-256 that identifies a scenario that is a Go literal and has no file.
+// hashScenarioValue returns the SHA-256 of s encoded as JSON. The hash identifies a scenario that was built in Go code
+// and has no file.
 func literalHash(s Scenario) string {
 	b, err := json.Marshal(s)
 	if err != nil {
-		panic(fmt.Sprintf("scenarios: encode literal: %v", err)) // plain data always encodes
+		panic(fmt.Sprintf("scenarios: encode literal: %v", err)) // the scenario is plain data, which always encodes
 	}
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:])

@@ -27,8 +27,9 @@ func mustParse(t testing.TB, src string) *Scenario {
 	return s
 }
 
-// TestEncodedPlanMatchesGoldenFile pins the bytes of plan.json. Changing them changes the meaning of every recorded
-// run, so it needs a reason. The golden file has only the first operations; the digest covers the others.
+// TestEncodedPlanMatchesGoldenFile checks the exact bytes of plan.json. A change to these bytes changes the meaning of
+// every recorded run, so it needs a reason. The golden file lists only the first operations, and its hash covers the
+// other operations.
 func TestEncodedPlanMatchesGoldenFile(t *testing.T) {
 	p, err := Resolve(mustParse(t, smallScenario), 7, "v0")
 	if err != nil {
@@ -190,8 +191,8 @@ func TestPlanIncludesFaultParameterDefaults(t *testing.T) {
 	}
 }
 
-// TestInapplicableDefaultsAreOmitted checks that a plan lacks the default of a parameter that has no effect with the
-// other parameters.
+// The test checks that a plan omits the default value of a fault parameter that has no effect in combination with the
+// given parameters.
 func TestInapplicableDefaultsAreOmitted(t *testing.T) {
 	for _, tt := range []struct {
 		kind  string

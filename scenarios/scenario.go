@@ -6,66 +6,80 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Scenario describes a test: which faults to inject, when, and what must hold. A Go literal can express everything
-// that a file can. A zero field takes the default noted beside it; [Resolve] validates a literal.
+// A Scenario describes a test: which faults to inject, when to inject them, and what must hold. A Scenario that is
+// built in Go code can express everything that a file can, and [Resolve] validates it. A zero field takes the default
+// that its comment states.
 type Scenario struct {
-	Name     string // required; [a-z0-9][a-z0-9._-]*
+	Name     string // required; must match [a-z0-9][a-z0-9._-]*
 	Target   Target
 	Network  plan.Network // baseline properties of all links; default: an unshaped bridge
 	Workload Workload
 	Timeline Timeline
-	Expect   []Expectation
-	Seed     uint64 // random seed; default 0
+	// Expect lists the assertions about the run.
+	Expect []Expectation
+	Seed   uint64 // random seed; default 0
 
 	Description string   `json:",omitempty"` // what the scenario tests
 	Tags        []string `json:",omitempty"` // labels, shown with the description
 
-	Secrets []string `json:",omitempty"` // further names of variables, flags and settings whose values are masked
+	Secrets []string `json:",omitempty"` // additional names of variables, flags and settings with secret values
 
-	Checks []plan.Check `json:",omitempty"` // commands that run after recovery
+	Checks []plan.Check `json:",omitempty"` // commands that run after the recovery phase and must succeed
 
-	File string // file name as given, builtin:NAME, or empty for a literal
-	Hash string // SHA-256 of the source; if empty, Resolve hashes the literal
+	File string // the file name as given, builtin:NAME, or empty for a scenario that was built in Go code
+	Hash string // SHA-256 of the source; if it is empty, Resolve hashes the struct instead
 
-	ClusterOnly bool `json:",omitempty"` // no load will run, so the target needs no client; set by [LoadCluster]
+	// ClusterOnly is set by [LoadCluster]. It means that no load will run, so the target needs no client protocol.
+	ClusterOnly bool `json:",omitempty"`
 }
 
 // Target is the system under test.
 type Target struct {
-	Kind   string            // default kvserver
-	Nodes  int               // default 3
-	Config map[string]string // settings of the target; the schema lists them
+	Kind   string            // which system to run, such as etcd, redis or exec; default kvserver
+	Nodes  int               // number of nodes; default 3
+	Config map[string]string // settings of the target kind; [Schema] lists them
 
-	Downstream map[string]string // settings of a write-through cache; nil if there is no cache
+	// Downstream holds the settings of a cache that the leader writes through to. It is nil if there is no cache.
+	Downstream map[string]string
 
-	Program *plan.Program // for kind exec: the command and its client protocol
+	Program *plan.Program // the user's command and its client protocol, if Kind is exec
 
-	Compose  *Compose `json:",omitempty"` // for kind compose; Program then has the port, client and probes
-	Warnings []string `json:"-"`          // parts of the compose file that do not take effect; set when it is read
+	// Compose specifies the compose files if Kind is compose. Program then holds only the port, the client protocol and
+	// the probes.
+	Compose *Compose `json:",omitempty"`
+	// Warnings describes the parts of the compose file that have no effect. It is set when the file is read.
+	Warnings []string `json:"-"`
 
-	Disk string // file system of the data: slowfs or plain; "" chooses by target and faults
+	// Disk is the file system that holds the nodes' data: slowfs (brownout's FUSE file system, which most disk faults
+	// need) or plain (the host's). If it is "", the choice depends on the target and the faults.
+	Disk string
 
-	Metrics *plan.Scrape `json:",omitempty"` // Prometheus endpoint of the serving nodes
+	Metrics *plan.Scrape `json:",omitempty"` // Prometheus endpoint to scrape on each replica
 
 	// Groups divides the nodes into named groups. If it is set, Nodes becomes the number of replicas in the groups. A
 	// group's Program must be complete: unlike in a file, it inherits no fields. A group without a Program runs the
-	// target's.
+	// target's Program.
 	Groups       []plan.Group  `json:",omitempty"`
 	Setup        []plan.Step   `json:",omitempty"` // commands that run once, when all nodes are ready
 	StartTimeout time.Duration `json:",omitempty"` // timeout for init, readiness and setup; default 30s or more
 
 	Resources plan.ResourceMap `json:",omitempty"` // CPU, memory and disk limits by node, group or "all"
-	Placement string           `json:",omitempty"` // auto (default): each node has CPUs of its own; or off
+	// Placement is the CPU placement: auto (the default) gives each node CPUs of its own, and off lets the nodes share
+	// all CPUs.
+	Placement string `json:",omitempty"`
 
-	Actions map[string]*plan.Commands `json:",omitempty"` // commands that perform actions, by kind
+	Actions map[string]*plan.Commands `json:",omitempty"` // the user's commands for operator actions, by action kind
 
-	Auth    *plan.Auth    `json:",omitempty"` // login of brownout's clients and probes
-	TLS     *plan.TLS     `json:",omitempty"` // TLS files of brownout's clients and probes
-	Restart *plan.Restart `json:",omitempty"` // policy for nodes that exit by themselves; default: none
-	Slots   plan.Slots    `json:",omitempty"` // first slot of each shard of a Redis Cluster; default: from its commands
+	Auth *plan.Auth `json:",omitempty"` // credentials of brownout's clients and probes
+	TLS  *plan.TLS  `json:",omitempty"` // TLS files of brownout's clients and probes
+	// Restart is the restart policy for nodes that exit by themselves. By default they are not restarted.
+	Restart *plan.Restart `json:",omitempty"`
+	// Slots holds the first hash slot of each shard of a Redis Cluster. By default it is inferred from the target's
+	// commands.
+	Slots plan.Slots `json:",omitempty"`
 }
 
-// Values of Target.Disk, the file system that holds the nodes' data.
+// Values of Target.Disk: brownout's fault-injecting FUSE file system, and the host's own file system.
 const (
 	diskSlowFS = plan.DiskSlowFS
 	diskPlain  = plan.DiskPlain
@@ -73,17 +87,19 @@ const (
 
 // Workload describes the client load.
 type Workload struct {
-	Keys      Keys
-	Value     int64         // size of a written value in bytes; default 256
-	Mix       []plan.Share  // shares that sum to 1; default half gets, half puts
-	Load      Offer         // default 500 operations per second
-	Endpoints string        // request routing: leader (default), any, round_robin, nearest, a node, a group, or client
+	Keys  Keys
+	Value int64        // size of a written value in bytes; default 256
+	Mix   []plan.Share // fraction of each kind of operation, 1 in total; default half gets and half puts
+	Load  Offer        // rate and number of clients; default 500 operations per second
+	// Endpoints selects where requests are sent: leader (the default), any, round_robin, nearest, a node, a group, or
+	// client (the client program decides).
+	Endpoints string
 	Timeout   time.Duration // timeout per operation; default 1s
-	Retries   int           // retries of a failed operation; default 0
+	Retries   int           // how often a failed operation is retried; default 0
 	Backoff   time.Duration // delay before the first retry; default 20ms if Retries is set
 
 	Compression float64 `json:",omitempty"` // compression ratio of values; default 1 (random data)
-	Kind        string  `json:",omitempty"` // workload type; "" means kv
+	Kind        string  `json:",omitempty"` // workload type; "" means kv, the key-value workload
 
 	// Settings holds the settings that only this Kind has, such as watchers, in the syntax of a scenario file.
 	Settings map[string]string `json:",omitempty"`
@@ -96,52 +112,58 @@ type Workload struct {
 
 // Keys describes the key space.
 type Keys struct {
-	Count int64   // default 100
-	Dist  string  // uniform (default), zipf, sequential, hot
-	Zipf  float64 // exponent of zipf; default 0.99
-	Hot   float64 `json:",omitempty"` // percent of the operations on the hot key; default 90
+	Count int64   // number of keys; default 100
+	Dist  string  // key distribution: uniform (default), zipf, sequential or hot
+	Zipf  float64 // exponent of the zipf distribution; default 0.99
+	Hot   float64 `json:",omitempty"` // percent of the operations that use the hot key, if Dist is hot; default 90
 
-	Preload bool `json:",omitempty"` // write every key once before the warm-up
+	Preload bool `json:",omitempty"` // whether every key is written once before the warm-up
 }
 
-// Offer is the offered load. Rate, OfMax and Closed are mutually exclusive.
+// An Offer describes the offered load: how fast the clients send requests, and how many clients there are. Rate, OfMax
+// and Closed are mutually exclusive.
 type Offer struct {
-	Rate    float64 // operations per second, open loop
-	OfMax   float64 // percent of the calibrated maximum throughput, open loop
-	Closed  bool    // closed loop: each client waits for a response before its next request
-	Clients int     // connections; default 16
+	Rate    float64 // rate of an open loop, in operations per second
+	OfMax   float64 // rate of an open loop, in percent of the measured maximum throughput
+	Closed  bool    // selects a closed loop: each client waits for a response before its next request
+	Clients int     // number of client connections; default 16
 
-	// MaxClients is the size to which the pool of an open loop may grow. It has a default only if Clients is 0.
+	// MaxClients is the number of clients to which an open loop may grow. It has a default only if Clients is 0.
 	MaxClients int `json:"-"`
 
-	Jitter      float64 `json:",omitempty"` // percent by which each backoff varies, up or down
-	RetryBudget float64 `json:",omitempty"` // retries in percent of the operations; 0 for no limit
+	Jitter      float64 `json:",omitempty"` // percent by which each retry's backoff varies, up or down
+	RetryBudget float64 `json:",omitempty"` // limit for retries, in percent of the operations; 0 for no limit
 }
 
-// Timeline schedules the phases, faults and fixes. Phases of zero length are skipped.
+// A Timeline schedules the phases, faults and fixes of a run. Phases of zero length are skipped.
 type Timeline struct {
-	Warmup   time.Duration // phase that is measured but not used in comparisons
-	Baseline time.Duration // fault-free phase that the fault phase is compared with
+	Warmup   time.Duration // length of the first phase, which is measured but not used in comparisons
+	Baseline time.Duration // length of the fault-free phase that the fault phase is compared with
 	Faults   []Fault
 	Actions  []Action `json:",omitempty"`
 	Fixes    []Fix
-	Recovery time.Duration // phase after the last fault
+	Recovery time.Duration // length of the phase after the last fault
 
-	Load   []LoadEntry `json:",omitempty"` // changes of the offered load
-	Repeat *Repeat     `json:",omitempty"` // nil if every entry runs once
+	Load   []LoadEntry `json:",omitempty"` // temporary changes of the client load, such as bursts
+	Repeat *Repeat     `json:",omitempty"` // how to repeat the faults, load entries and actions; nil to run them once
 }
 
-// Fault is one entry of the timeline.
+// A Fault is a fault to inject, as one entry of the timeline.
 type Fault struct {
-	At   time.Duration // start time, from the end of the baseline
-	For  time.Duration // duration; required unless the kind ends by itself
+	At   time.Duration // start time, counted from the end of the baseline phase
+	For  time.Duration // duration; required unless faults of this kind end by themselves
 	Kind string        // one of the names in [plan.Kinds]
-	// On, From, To and Split are node selectors. The kind's [plan.Where] determines which of them apply.
+	// On, From, To and Split are node selectors, such as "leader" or "n1,n2". On selects the affected nodes, From and
+	// To select the senders and receivers of network traffic, and Split lists the sides of a partition. The kind's
+	// [plan.Where] determines which of these fields apply.
 	On       string
 	From, To string
 	Split    string
-	Plane    string        // traffic that a network fault affects: peer (default), client, both
-	Follow   string        // "role" moves the fault when the role moves; "" keeps it on the original node
+	// Plane selects the traffic that a network fault affects: peer (between nodes, the default), client or both.
+	Plane string
+	// Follow is "role" if the fault moves with the selected role, for example to a new leader. If it is "", the fault
+	// stays on the original node.
+	Follow   string
 	Provider string        // injection mechanism; "" selects the first that works on the host
 	Profile  *plan.Profile // intensity over time; nil means constant full intensity
 	Params   plan.Params
@@ -151,29 +173,32 @@ type Fault struct {
 	When *plan.Trigger `json:",omitempty"`
 }
 
-// Fix is one entry of the timeline's fixes: a mitigation that is applied while faults are active.
+// A Fix is a mitigation that is applied while faults are active, such as moving the leader or raising a limit.
 type Fix struct {
-	At     time.Duration // start time, from the end of the baseline
+	At     time.Duration // start time, counted from the end of the baseline phase
 	Kind   string        // one of the names in [plan.FixKinds]
 	On     string        // node selector; the default depends on Kind
-	Fault  string        // id of the fault to change: f1, f2, ...
+	Fault  string        // ID of the fault that the fix heals or changes, such as f1
 	Params plan.Params
-	Config map[string]string // settings of the target; the schema lists them
+	Config map[string]string // new settings of the target, for a node.restart; [Schema] lists them
 	Line   int               // line number in the file
 
-	For      time.Duration  `json:",omitempty"` // minimum length of an action's period; default 1s
-	Commands *plan.Commands `json:",omitempty"` // commands of an exec or a node.restart
+	// For is used only by an [Action]. It is the minimum duration of the period that is attributed to the action, by
+	// default 1s.
+	For      time.Duration  `json:",omitempty"`
+	Commands *plan.Commands `json:",omitempty"` // commands of a fix or action of kind exec or node.restart
 }
 
-// Expectation is one assertion about the run; package expect has the syntax.
+// An Expectation is one assertion about the run, with its position in the scenario file. Package expect defines the
+// syntax of Text.
 type Expectation struct {
 	Text string
 	Line int
 	Col  int
 }
 
-// Faulty returns the length of the fault phase: the time from the end of the baseline to the end of the last fault,
-// load entry or action, or to the end of the repetitions.
+// Faulty returns the duration of the fault phase. The phase starts at the end of the baseline. It ends with the last
+// fault, load entry or action or, if the timeline repeats, at the end of the repetitions.
 func (t Timeline) Faulty() (end time.Duration) {
 	if t.Repeat != nil {
 		return t.Repeat.For + t.margin()
@@ -182,14 +207,14 @@ func (t Timeline) Faulty() (end time.Duration) {
 	return end + t.margin()
 }
 
-// A timelineEntry is a fault, a load entry or an action. It has the names by which expectations refer to the entry, and
-// the period in which the entry is active.
+// A timelineEntry summarizes a fault, a load entry or an action. It holds the ID, kind and name by which expectations
+// refer to the entry, and the period in which the entry is active.
 type timelineEntry struct {
 	id, kind, name string
 	start, end     time.Duration
 }
 
-// entryPaths are the paths of the lists that hold a timeline's entries.
+// timelineEntryPaths lists the paths of the YAML lists that hold faults, load entries and actions.
 var entryPaths = []string{"timeline.faults", "timeline.load", "timeline.actions"}
 
 // entries returns the faults, load entries and actions, which make up the fault phase.
@@ -206,7 +231,8 @@ func (t Timeline) entries() (out []timelineEntry) {
 	return out
 }
 
-// entrySpan returns the start of the first entry and the end of the last, without repetitions.
+// entriesTimeRange returns the earliest start and the latest end of the faults, load entries and actions, without
+// repetitions.
 func (t Timeline) entrySpan() (start, end time.Duration) {
 	for i, e := range t.entries() {
 		if i == 0 || e.start < start {

@@ -11,11 +11,12 @@ import (
 	"unicode"
 )
 
-// schemaID identifies the schema. The URL is never fetched.
+// schemaID is the $id of the JSON schema. The URL is never fetched.
 const schemaID = "https://brownout.invalid/schema/scenario-1.json"
 
-// Regular expressions for the schema. They are written in lower case, and caseInsensitive converts them. They accept
-// everything that package quantity accepts, and reject the mistakes that an editor can detect.
+// Regular expressions for values in the JSON schema. They are written in lower case, and makeCaseInsensitive makes them
+// match both cases. They accept everything that package quantity accepts, and reject the mistakes that an editor can
+// detect.
 const (
 	numberPattern   = `\s*\+?[0-9.][0-9_,.]*(e[+-]?[0-9]+)?\s*`
 	zeroPattern     = `^\s*[0.]+\s*$`
@@ -25,9 +26,10 @@ const (
 	perSecond       = `\s*(ps|/\s*s(ec(ond)?)?)`
 
 	durationPattern = `^` + timePattern + `$|` + zeroPattern
-	spreadPattern   = `^(` + timePattern + `|0\s*)((±|\+/?-)(` + timePattern + `|\s*0))?$`
-	sizePattern     = `^` + numberPattern + `(([kmgt]i?)?b(ytes?)?|[kmgt]i?)\s*$|` + zeroPattern
-	bitRatePattern  = `^` + numberPattern + `([kmgt]i?)?(bits?(` + perSecond + `)?|b(ytes?)?` + perSecond +
+	// delayWithJitterPattern matches a duration with an optional jitter, such as 5ms ± 1ms.
+	spreadPattern  = `^(` + timePattern + `|0\s*)((±|\+/?-)(` + timePattern + `|\s*0))?$`
+	sizePattern    = `^` + numberPattern + `(([kmgt]i?)?b(ytes?)?|[kmgt]i?)\s*$|` + zeroPattern
+	bitRatePattern = `^` + numberPattern + `([kmgt]i?)?(bits?(` + perSecond + `)?|b(ytes?)?` + perSecond +
 		`)\s*$|` + zeroPattern
 	byteRatePattern = bitRatePattern
 	percentPattern  = `^` + sharePattern + `$|` + zeroPattern
@@ -35,7 +37,9 @@ const (
 	ratioPattern    = `^` + numberPattern + `(x|×|\*|times)\s*$`
 	ratePattern     = `^` + sharePattern + `of\s+(the\s+)?max(imum)?\s*$|^` +
 		numberPattern + `\D*(ops|(/|per|p)\s*` + timeUnitPattern + `)\s*$`
-	countPattern    = `^` + numberPattern + `(k|m)?\s*$`
+	countPattern = `^` + numberPattern + `(k|m)?\s*$`
+	// anyUnitPattern matches a number with any unit. The new limit of a fault has this form, because its unit depends
+	// on the fault.
 	limitPattern    = `^` + numberPattern + `\D*$`
 	cpusPattern     = `^[0-9]+(-[0-9]+)?(, ?[0-9]+(-[0-9]+)?)*$`
 	distPattern     = `^(uniform|sequential|zipf(ian)?(\s` + numberPattern + `)?|hot(spot)?(\s` + sharePattern + `)?)$`
@@ -43,7 +47,7 @@ const (
 	variablePattern = `\$\{`
 )
 
-// patternNames maps each pattern that many fields share to its key in $defs.
+// sharedPatternNames maps each regular expression that many fields use to its key in the JSON schema's $defs.
 var patternNames = map[string]string{
 	durationPattern: "duration", spreadPattern: "spread", sizePattern: "size", bitRatePattern: "bandwidth",
 	percentPattern: "percent", countPattern: "count", variablePattern: "variable",
@@ -82,13 +86,14 @@ func Schema() ([]byte, error) {
 	return append(b, '\n'), nil
 }
 
-// object is a JSON object.
+// A jsonObject is a JSON object, such as a schema or a part of one.
 type object = map[string]any
 
+// requiredFieldSchema returns the schema of an object that must have the named field.
 func requires(name string) object { return object{"required": []string{name}} }
 
-// schemaOf returns the schema of s. inherited reports whether the value can be inherited through extends. Such a value
-// may be null, which removes the inherited value.
+// schemaOf returns the JSON schema for the values that s describes. inheritable is true if a file can inherit the value
+// through extends. Such a value may be null, which removes the inherited value.
 func schemaOf(s *spec, inherited bool) object {
 	var forms []any
 	if s.schemaAcceptsAny {
@@ -122,6 +127,8 @@ func schemaOf(s *spec, inherited bool) object {
 	return out
 }
 
+// mappingSchema returns the JSON schema of a mapping with the fields of s. inheritable has the same meaning as for
+// [schemaOf].
 func (s *spec) mappingSchema(inherited bool) object {
 	properties := object{}
 	patterns := object{}
@@ -154,7 +161,7 @@ func (s *spec) mappingSchema(inherited bool) object {
 	return out
 }
 
-// schemaForms returns one schema for each way in which the value may be written.
+// schemaAlternatives returns one JSON schema for each way in which the scalar may be written.
 func (l *leaf) schemaForms() (out []any) {
 	switch {
 	case len(l.enum) > 0:
@@ -179,8 +186,8 @@ func (l *leaf) schemaForms() (out []any) {
 	return append(out, object{"$ref": "#/$defs/variable"})
 }
 
-// enumForms returns the schemas of an enumeration. They list the allowed values for completion in an editor, and accept
-// their other spellings.
+// enumSchemaAlternatives returns the JSON schemas of an enumeration. One schema lists the allowed values, for
+// completion in an editor, and the other schemas accept alternative spellings of these values.
 func (l *leaf) enumForms() []any {
 	out := []any{object{"type": "string", "enum": l.enum}}
 	if l.isBool {

@@ -12,6 +12,7 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
+// decodedSchema returns the result of [Schema] as a decoded JSON object.
 func decodedSchema(t testing.TB) object {
 	t.Helper()
 	b, err := Schema()
@@ -43,8 +44,8 @@ func TestSchemaAcceptsWhatTheParserAccepts(t *testing.T) {
 	}
 }
 
-// TestSchemaRejectsTypos checks that the schema rejects each of invalidEdits that is an error of form, as opposed to an
-// error of meaning.
+// The test checks that the JSON schema rejects the invalidEdits that it can detect, such as unknown fields and missing
+// units. It need not reject errors that depend on the meaning of the values.
 func TestSchemaRejectsTypos(t *testing.T) {
 	s := decodedSchema(t)
 	refused := 0
@@ -58,7 +59,7 @@ func TestSchemaRejectsTypos(t *testing.T) {
 			(strings.Contains(m.msg, "has no ") && !strings.Contains(m.msg, "workload has no")) ||
 			strings.Contains(m.msg, "unknown unit") ||
 			(strings.Contains(m.msg, "is not in this version") && strings.Contains(m.new, "."))
-		// the schema cannot express these rules
+		// The JSON schema cannot express the rules for endpoints and for closed loads.
 		if strings.Contains(m.new, "endpoints") || strings.Contains(m.msg, "closed load") {
 			form = false
 		}
@@ -120,6 +121,7 @@ func schemaViolation(root, s object, n *yamldoc.Node, path string) string {
 	return fieldsViolation(root, s, n, path)
 }
 
+// jsonType returns the JSON type of the YAML node n and, for a number, its value.
 func jsonType(n *yamldoc.Node) (string, float64) {
 	v, err := strconv.ParseFloat(n.Raw, 64)
 	switch {
@@ -133,6 +135,8 @@ func jsonType(n *yamldoc.Node) (string, float64) {
 	return "string", 0
 }
 
+// fieldsViolation returns why the fields of the mapping n are not valid against s, a subschema of root, or "" if they
+// are valid.
 func fieldsViolation(root, s object, n *yamldoc.Node, path string) string {
 	properties, _ := s["properties"].(object)
 	patterns, _ := s["patternProperties"].(object)

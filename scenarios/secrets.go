@@ -13,12 +13,14 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// eachField calls visit for every scalar at or below n. name is the key of n. If n is a list item, before holds the
-// preceding items.
+// forEachSecretCandidate calls visit for every scalar at or below n. It passes the scalar's path, and the context that
+// package secret needs to decide whether the scalar holds a secret. name is the mapping key of n. If n is a list item,
+// before holds the text of the preceding items.
 func eachField(n *yamldoc.Node, path, name string, before []string, visit func(*yamldoc.Node, string, secret.Field)) {
 	if n.Kind == yamldoc.Scalar {
 		if !isProgramInput(path) {
-			name = "" // the names of brownout's own fields, such as key, do not indicate a secret
+			// Hide the name of one of brownout's own fields, such as "key", because it does not indicate a secret.
+			name = ""
 		}
 		login := secret.IsLogin(strings.Split(path, "."))
 		visit(n, path, secret.Field{Name: name, Before: before, Text: n.Text, Secret: login})
@@ -34,13 +36,14 @@ func eachField(n *yamldoc.Node, path, name string, before []string, visit func(*
 	}
 }
 
-// isProgramInput reports whether the text at a path may reach a user's program.
+// isProgramInput reports whether the value at a path of the scenario may be passed to a user's program.
 func isProgramInput(path string) bool {
 	return secret.IsInput(strings.Split(path, ".")) || strings.HasPrefix(path, "x-") ||
 		strings.HasPrefix(path, "target.actions.")
 }
 
-// findSecrets returns the secrets in the tree, and registers them for masking. Their names depend only on the tree.
+// findSecrets returns the secrets in the document's YAML tree, and registers them so that they are masked in all
+// output. The names that it gives to the secrets depend only on the tree.
 func (doc *document) findSecrets() *secret.Set {
 	s := doc.sweepSecrets.Clone()
 	if e := doc.root.Entry("secrets"); e != nil {
@@ -75,8 +78,8 @@ func (doc *document) findSecrets() *secret.Set {
 	return s
 }
 
-// maskOverrides registers the secrets in the overrides, which may be invalid. It returns the overrides with a reference
-// in place of each secret.
+// maskOverrides registers the secrets in the --set arguments for masking, even if the arguments are invalid. It returns
+// the arguments with each secret replaced by a ${secret:NAME} reference.
 func maskOverrides(set []string) (masked []string) {
 	var s secret.Set
 	for _, text := range set {
@@ -92,10 +95,12 @@ func maskOverrides(set []string) (masked []string) {
 	return masked
 }
 
+// secretReference returns the text ${secret:NAME} that replaces the secret s in a stored file.
 func secretReference(s secret.Span) string { return yamldoc.SecretPrefix + s.Name + "}" }
 
-// storedTree returns a copy of the tree n at path in the form in which it is stored in a file: each secret is replaced
-// by a reference, and each literal ${ is escaped. masked reports whether the tree had a secret.
+// treeForStorage returns a copy of the YAML tree n, which is at path, in the form that is stored in a file. Each secret
+// is replaced by a reference to a variable, and each literal ${ is escaped. masked reports whether the tree had a
+// secret.
 func storedTree(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc.Node, masked bool) {
 	out = n.Clone()
 	eachField(out, path, path, nil, func(n *yamldoc.Node, path string, f secret.Field) {
@@ -127,15 +132,18 @@ func storedTree(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc
 	return out, masked
 }
 
-// registerSecrets registers the secrets of a plan, which may come from a Go literal or from container images.
+// registerSecrets registers the secrets of a plan, so that they are masked in all output. The plan may have secrets
+// that no scenario file has: from Go code, or from container images. names lists additional variables whose values are
+// secret.
 func registerSecrets(p *plan.Plan, names []string) {
 	var s secret.Set
 	for _, name := range names {
 		secret.Mark(name)
 		s.Add(name, os.Getenv(name))
 	}
-	actions := p.Actions[:min(len(p.Actions), maxActions)] // any further actions are repetitions
-	// Plain data always encodes.
+	// Actions beyond the first maxActions are repetitions, which hold no new secrets.
+	actions := p.Actions[:min(len(p.Actions), maxActions)]
+	// Ignore the error, because plain data always encodes.
 	doc, _ := json.Marshal([]any{p.Target, p.Load, p.Checks, p.Fixes, actions})
 	s.LearnJSON(doc)
 	for _, name := range namesNeededForVerdict(p) {
@@ -146,8 +154,9 @@ func registerSecrets(p *plan.Plan, names []string) {
 
 var quotedText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"[^"]*"`) })
 
-// namesNeededForVerdict returns the names by which the judge matches a stored plan with the history and the telemetry.
-// Masking such a name would change the verdict, and would hide nothing.
+// namesNeededForVerdict returns the names that link a stored plan to the recorded history and telemetry when the run's
+// verdict is computed, such as the names of nodes and operations. Masking such a name would change the verdict, and
+// would hide nothing.
 func namesNeededForVerdict(p *plan.Plan) []string {
 	names := []string{p.Scenario, p.Load.Endpoints}
 	for _, g := range p.Target.Groups {
@@ -169,7 +178,7 @@ func namesNeededForVerdict(p *plan.Plan) []string {
 		names = append(names, c.Name)
 	}
 	for _, e := range p.Expect {
-		// omit quoted label values, which may be real secrets
+		// Omit the quoted values of metric labels in the expectation, because they may be real secrets.
 		names = append(names, quotedText().ReplaceAllString(e.Text, ""))
 	}
 	return names

@@ -20,8 +20,8 @@ import (
 // boolSpellings lists the spellings of true (index 0) and of false (index 1), as in YAML 1.1.
 var boolSpellings = [2][]string{{"true", "yes", "on"}, {"false", "no", "off"}}
 
-// matchEnum returns the element of words that text matches. It ignores letter case and treats all spellings of a
-// boolean as equal.
+// matchEnum returns the element of allowed that text matches. It ignores letter case and treats all spellings of a
+// boolean, such as true and yes, as equal.
 func matchEnum(text string, words []string) (string, bool) {
 	spellings := []string{strings.ToLower(strings.TrimSpace(text))}
 	for _, same := range boolSpellings {
@@ -37,12 +37,14 @@ func matchEnum(text string, words []string) (string, bool) {
 	return "", false
 }
 
-// keyInSelector matches "of key NAME", the only case-sensitive part of a selector, or else any single character.
+// selectorTokenRegexp matches either "of key NAME" or any single character of a node selector. NAME is the only
+// case-sensitive part of a selector.
 var keyInSelector = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?is)(\sof\s+key\s)([^,|]*)|.`) })
 
-// normalizeSelector returns a selector in lower case, except for the names of keys, and without the brackets of a list.
+// normalizeSelector converts a node selector to lower case, except for the names of keys, and removes the brackets of a
+// list.
 func normalizeSelector(text string) string {
-	// a list on the command line, as in brownout fault add ... on=[n1,n2]
+	// On the command line, a list arrives as text with brackets, as in brownout fault add ... on=[n1,n2].
 	if inner, ok := strings.CutPrefix(text, "["); ok && strings.HasSuffix(inner, "]") {
 		text = strings.TrimSuffix(inner, "]")
 	}
@@ -53,8 +55,8 @@ func normalizeSelector(text string) string {
 	return b.String()
 }
 
-// selectorSpec returns the spec of a node selector, written as a string or as a list. separators join the items of the
-// outer lists, and a comma joins those of the innermost list.
+// selectorSpec returns a spec that decodes a node selector, which is written as a string or as a list. The items of a
+// list are joined by commas. If lists may be nested, separators holds the separator of each outer level.
 func selectorSpec(doc, example string, v *string, separators ...string) *spec {
 	sp := textSpec(doc, example, v)
 	sp.leaf.normalize = normalizeSelector
@@ -79,10 +81,12 @@ func joinList(n *yamldoc.Node, separators []string) (string, bool) {
 	return strings.Join(parts, separators[0]), parts != nil
 }
 
-// Parameters that accept more spellings than their type does, listed as KIND.NAME.
+// Fault parameters that accept more spellings than other parameters of their type. Each is listed as KIND.NAME.
 var (
-	cpuParams  = []string{"cpu.quota.percent", "neighbour.noisy.cpu"} // 100% is one CPU, so 500m is 50%
-	rateParams = []string{"disk.iops.limit", "disk.contend.rate"}     // counts that may be written as rates per second
+	// cpuParams lists percentages that may also be written as a number of CPUs. 100% is one CPU, so 500m is 50%.
+	cpuParams = []string{"cpu.quota.percent", "neighbour.noisy.cpu"}
+	// rateParams lists counts that may also be written as rates per second.
+	rateParams = []string{"disk.iops.limit", "disk.contend.rate"}
 )
 
 // normalizeParam converts the value of a fault parameter to the unit and spelling that the parameter's type expects.
@@ -121,7 +125,8 @@ func normalizeDurations(list string) string {
 	return strings.Join(words, ",")
 }
 
-// lowerCaseMixKeys converts the operation names of workload.mix to lower case, so that overrides find them.
+// lowerCaseMixKeys converts the operation names in workload.mix to lower case, so that the paths of --set overrides
+// match them.
 func lowerCaseMixKeys(root *yamldoc.Node) {
 	if mix := root.Find("workload.mix"); mix != nil {
 		for i, e := range mix.Keys {
@@ -132,7 +137,8 @@ func lowerCaseMixKeys(root *yamldoc.Node) {
 	}
 }
 
-// lookalikes are characters that word processors and web pages put in place of ASCII.
+// asciiLookalikes maps the Unicode characters that word processors and web pages put in place of ASCII characters to
+// their name and their ASCII replacement.
 var lookalikes = map[rune]struct{ name, instead string }{
 	'\u00a0': {"a no-break space", "a plain space"}, '\u202f': {"a narrow no-break space", "a plain space"},
 	'\u2018': {"a curly quote", "'"}, '\u2019': {"a curly quote", "'"},
@@ -142,8 +148,8 @@ var lookalikes = map[rune]struct{ name, instead string }{
 	'\uff1a': {"a fullwidth colon", ":"}, '\uff0c': {"a fullwidth comma", ","},
 }
 
-// findLookalike returns the column of the first invisible or lookalike character before a line's comment, and a hint
-// that names the character. col is 0 if there is none.
+// findLookalike searches a YAML line, up to its comment, for the first character that is invisible or only looks like
+// ASCII. It returns the character's column and a hint that names the character. col is 0 if there is no such character.
 func findLookalike(line string) (col int, hint string) {
 	line, _, _ = strings.Cut(" "+line, " #")
 	for col, r := range []rune(line) {

@@ -30,8 +30,8 @@ func smallWithField(t *testing.T, path, value string) string {
 	return doc.text
 }
 
-// TestAlternativeSpellings checks that each spelling parses to the same scenario as the usual one, and that the schema
-// accepts it.
+// The test checks that each alternative spelling of a value parses to the same scenario as the standard spelling, and
+// that the JSON schema accepts it.
 func TestAlternativeSpellings(t *testing.T) {
 	s := decodedSchema(t)
 	for _, tt := range [][3]string{
@@ -139,7 +139,7 @@ func TestHintIdentifiesNoBreakSpaceAfterAnyColon(t *testing.T) {
 		line := 1 + strings.Count(smallScenario[:i], "\n")
 		_, err := Parse([]byte(smallScenario[:i+1]+"\u00a0"+smallScenario[i+2:]), "x.yaml")
 		errs, _ := errors.AsType[Errors](err)
-		if err == nil { // inside braces, the YAML library treats it as a space
+		if err == nil { // Inside braces, the YAML library treats a no-break space as an ordinary space.
 			continue
 		}
 		if !slices.ContainsFunc(errs,

@@ -16,45 +16,60 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// A Sweep is a scenario with fields that vary over lists of values, and the rules for repeating its runs.
+// A Sweep is a parameter sweep: a scenario with fields that vary over lists of values, and the rules for repeating its
+// runs. A varying field is called a factor, and each of its values a level. A setting is a combination of one level for
+// each factor.
 type Sweep struct {
-	Name     string
-	File     string
-	Hash     string // SHA-256 of the overrides and Source
-	Source   []byte // the file, flattened if it extends another or uses variables
-	Seed     uint64
-	Factors  []Factor
-	Listed   [][]string // explicit settings, each with one value per factor; nil means every combination
-	Until    Words      // metric and requested precision, such as p50(put) ±5%
-	Repeats  Repeats
-	Retries  int           // retries of an inconclusive run
-	Limits   []Words       // thresholds in the syntax of expect; the sweep finds the intensity that crosses each
-	Search   bool          // whether to search between the listed values for each threshold
-	Standing bool          // whether several settings run in turn on one long-running cluster
-	Rest     time.Duration // fault-free gap between two trials; if 0, the fault kind determines it
-	Stairs   time.Duration // length of each load step, if a single run steps up and down through all loads
+	Name    string
+	File    string
+	Hash    string // SHA-256 of the overrides and Source
+	Source  []byte // the file's content, with parent files and variables expanded
+	Seed    uint64
+	Factors []Factor
+	// Listed holds the combinations of values that the file lists explicitly, each with one value for each factor. If
+	// it is nil, the sweep runs every combination.
+	Listed [][]string
+	// Until is the metric, and its precision, at which the sweep stops repeating runs, such as p50(put) ±5%.
+	Until   Words
+	Repeats Repeats
+	Retries int // how often an inconclusive run is retried
+	// Limits holds thresholds in the syntax of an [Expectation]. The sweep finds the fault intensity at which each
+	// threshold is crossed.
+	Limits []Words
+	Search bool // whether to search between the listed values for the point that crosses each threshold
+	// Standing is true if several combinations of values run one after another on the same long-running cluster.
+	Standing bool
+	// Rest is the fault-free pause between two measurements on a long-running cluster. If it is 0, the pause depends on
+	// the fault kind.
+	Rest time.Duration
+	// Stairs is the duration of each step, if a single run steps up and down through all the listed request rates. It
+	// is 0 otherwise.
+	Stairs time.Duration
 
 	file *document // the whole sweep file
-	base *document // the scenario without the sweep's fields, with the file's line numbers
+	base *document // the scenario without the sweep's own fields; it keeps the file's line numbers
+	// varyNode is the value of the file's vary field, which lists the varying fields and their values.
 	vary *yamldoc.Node
 
 	secrets  *secret.Set
-	unmasked map[string]string // maps each level in which secrets are masked to its real value
+	unmasked map[string]string // maps each value in which secrets are masked to its real value
 }
 
-// A Factor is a field of the scenario that varies. Levels lists the values that the field takes.
+// A Factor is a field of the scenario that varies in a sweep. Path is the field's path, and Levels lists the values
+// that the field takes.
 type Factor struct {
 	Path   string
 	Levels []string
 
 	at    yamldoc.Position
-	nodes []*yamldoc.Node // the YAML node of each level
+	nodes []*yamldoc.Node // the YAML node of each element of Levels
 }
 
-// AsWritten is the level of a factor that a listed setting omits: the field keeps the scenario's value.
+// AsWritten is the value that a [Factor] has in an explicitly listed combination that omits the factor. It means that
+// the field keeps the value that it has in the scenario.
 const AsWritten = "-"
 
-// Shown returns the levels as display labels.
+// Shown returns the factor's values as labels for display, with a description in place of [AsWritten].
 func (f Factor) Shown() []string {
 	out := slices.Clone(f.Levels)
 	if i := slices.Index(out, AsWritten); i >= 0 {
@@ -63,13 +78,13 @@ func (f Factor) Shown() []string {
 	return out
 }
 
-// Words is the text of an expression in the sweep file, such as a threshold, together with its position.
+// Words is the text of one expression in the sweep file, such as a threshold, together with its position in the file.
 type Words struct {
 	Text string
 	node *yamldoc.Node
 }
 
-// Repeats is the minimum and maximum number of runs per setting.
+// Repeats holds the minimum (Least) and the maximum (Most) number of runs for each combination of values in a sweep.
 type Repeats struct{ Least, Most int }
 
 func (r Repeats) String() string {
@@ -80,14 +95,18 @@ func (r Repeats) String() string {
 }
 
 const (
+	// maxSweepRepeats is the upper limit for a sweep's repeats and retries.
 	maxRepeats = 1000
-	maxLevels  = 1000
+	// maxFactorValues is the maximum length of a list in a sweep's vary field.
+	maxLevels = 1000
 )
 
-// MaxSettings is the maximum number of settings in a sweep. A setting is one value for each factor.
+// MaxSettings is the maximum number of settings in a sweep. A setting is a combination of one value for each varying
+// field.
 const MaxSettings = 100_000
 
-// Settings returns the number of settings, as a float because the product of the lists may overflow an integer.
+// Settings returns the number of combinations of values that the sweep runs. The result is a float, because the product
+// of the list lengths may overflow an integer.
 func (s *Sweep) Settings() float64 {
 	if s.Listed != nil {
 		return float64(len(s.Listed))
@@ -105,8 +124,9 @@ func LoadSweep(file string, set []string) (*Sweep, error) {
 	return LoadSweepUpTo(file, set, MaxSettings)
 }
 
-// LoadSweepUpTo is like [LoadSweep], for a caller that rejects sweeps with more than the given number of settings. For
-// a larger sweep it validates only the first setting, because validating all values takes seconds.
+// LoadSweepUpTo is like [LoadSweep], for a caller that rejects sweeps with more than the given number of settings
+// (combinations of values). For a larger sweep it validates only the first combination, because validating all values
+// takes seconds.
 func LoadSweepUpTo(file string, set []string, settings int) (*Sweep, error) {
 	src, err := readFile(file)
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -139,18 +159,21 @@ func parseSweep(src []byte, name string, set []string, maxValidated int) (*Sweep
 	return newSweep(file, src, set, maxValidated)
 }
 
-// newSweep builds and validates the sweep in file. It validates all levels only if the sweep has at most maxValidated
-// settings.
+// newSweep builds and validates the sweep in file. If the sweep has more than maxValidated combinations of values, it
+// validates only the first combination.
 func newSweep(file *document, src []byte, set []string, maxValidated int) (*Sweep, error) {
 	maskedSet := maskOverrides(set)
-	// the sweep fields of a flow mapping cannot be removed line by line
+	// If the whole file is one YAML flow mapping, the sweep's fields cannot be removed from the text line by line. Only
+	// the tree is changed then.
 	file.treeDiffers = file.treeDiffers || file.root.Flow
 	s := &Sweep{
 		File: file.name, Repeats: Repeats{defaultMinRepeats, defaultMaxRepeats}, Retries: defaultRetries, file: file,
 		secrets: file.findSecrets(), unmasked: map[string]string{},
 	}
 	if _, masked := storedTree(file.root, "", s.secrets); masked {
-		file.treeDiffers = true // the stored source will be flattened, and both must spell the levels alike
+		// The stored source will be generated from the tree, so take the values from the tree too. The original and the
+		// stored sweep must spell each value in the same way.
+		file.treeDiffers = true
 	}
 	if errs := s.decode(); len(errs) > 0 {
 		return nil, errs
@@ -164,7 +187,8 @@ func newSweep(file *document, src []byte, set []string, maxValidated int) (*Swee
 	return s, s.validateLevels(s.Settings() <= float64(maxValidated))
 }
 
-// decode reads the sweep's own fields and leaves the rest to be read as a scenario.
+// decode decodes the fields that only a sweep file has, and stores the remaining fields, which form a scenario, in
+// s.base.
 func (s *Sweep) decode() Errors {
 	root := s.file.root
 	if root.Kind != yamldoc.Mapping {
@@ -217,7 +241,8 @@ func (doc *document) withoutFields(sweepKeys *yamldoc.Node) *document {
 	return out
 }
 
-// sweepSpec returns the spec of the fields that a sweep file has in addition to those of a scenario.
+// sweepSpec returns the spec of the fields that a sweep file has in addition to the fields of a scenario. Decoding
+// stores them in s.
 func sweepSpec(s *Sweep) *spec {
 	expression := func(doc, example string, to *Words) *spec {
 		sp := textSpec(doc, example, &to.Text)
@@ -257,7 +282,7 @@ func sweepSpec(s *Sweep) *spec {
 	}}
 }
 
-// acceptAnyValue makes sp accept any YAML value, and returns sp. readVary validates those values later.
+// acceptAnyValue makes sp accept any YAML value, and returns sp. readFactors validates such values later.
 func acceptAnyValue(sp *spec) *spec {
 	sp.leaf = &leaf{example: "[1ms, 10ms]", set: func(string) error { return nil }}
 	sp.valueForKey = func(string) *spec { return sp }
@@ -266,6 +291,7 @@ func acceptAnyValue(sp *spec) *spec {
 	return sp
 }
 
+// parseRepeats parses a number of runs such as "5", or a range such as "3 to 10".
 func parseRepeats(t string) (r Repeats, err error) {
 	dashed := strings.NewReplacer("to", "-", "..", "-", "–", "-").Replace(strings.ToLower(t))
 	lo, hi, ranged := strings.Cut(dashed, "-")
@@ -284,8 +310,8 @@ func parseRepeats(t string) (r Repeats, err error) {
 	return r, nil
 }
 
-// readVary reads the vary field, which is either a mapping from each factor to its levels or a list of explicit
-// settings.
+// readFactors fills s.Factors and s.Listed from the sweep's vary field. That field is either a mapping from each
+// varying field to a list of values, or a list of explicit combinations of values.
 func (s *Sweep) readVary() (errs Errors) {
 	factor := func(e yamldoc.Entry) *Factor {
 		i := slices.IndexFunc(s.Factors, func(f Factor) bool { return f.Path == e.Key })
@@ -344,7 +370,7 @@ func (s *Sweep) readVary() (errs Errors) {
 	return errs
 }
 
-// addLevel appends the value n as a level. It returns false if the factor already has that level.
+// addLevel appends the YAML value n to f.Levels. It returns false if the factor already has that value.
 func (f *Factor) addLevel(s *Sweep, n *yamldoc.Node) bool {
 	text := s.levelText(f.Path, n)
 	if slices.Contains(f.Levels, text) {
@@ -355,8 +381,8 @@ func (f *Factor) addLevel(s *Sweep, n *yamldoc.Node) bool {
 	return true
 }
 
-// levelText returns the level for the value n of the field at path. Levels are stored and shown, so secrets in them are
-// masked.
+// levelText returns the text that represents the YAML value n of the field at path in [Factor.Levels]. That text is
+// stored and displayed, so secrets in it are masked.
 func (s *Sweep) levelText(path string, n *yamldoc.Node) string {
 	stored, masked := storedTree(n, path, s.secrets)
 	if !masked || s.file.analysisOnly {
@@ -367,8 +393,8 @@ func (s *Sweep) levelText(path string, n *yamldoc.Node) string {
 	return level
 }
 
-// overrideValue returns the value n of the field at path in the syntax of an override. It normalizes a unit that is
-// ambiguous without the field: 500m can be a share of a CPU, a size or a duration.
+// overrideValue returns the YAML value n of the field at path in the syntax of a --set override. It normalizes a unit
+// that is ambiguous without the field: 500m can be a share of a CPU, a size or a duration.
 func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 	switch {
 	case n.Flow && n.End.Line == n.At.Line && !s.file.treeDiffers:
@@ -383,8 +409,8 @@ func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 	return n.Text
 }
 
-// applyOverrides applies the command line's overrides to the base scenario. It rejects overrides of fields that vary,
-// and factors whose path does not exist.
+// applyOverrides applies the --set arguments to the sweep's base scenario. It rejects an override of a field that
+// varies, and a varying field whose path does not exist.
 func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	for _, text := range set {
 		path, _, _ := strings.Cut(text, "=")
@@ -412,8 +438,8 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	return append(errs, s.base.applyOverrides(set)...)
 }
 
-// validateLevels parses the scenario once with each level, so that every invalid level is reported. If all is false, it
-// parses only the first setting.
+// validateLevels parses the scenario once with each value of each varying field, so that every invalid value is
+// reported. If all is false, it parses only the first combination of values.
 func (s *Sweep) validateLevels(all bool) error {
 	var errs Errors
 	reported := map[string]bool{}
@@ -461,8 +487,8 @@ func (s *Sweep) validateLevels(all bool) error {
 	return nil
 }
 
-// Scenario returns the scenario for a setting, which has one value for each factor, and the scenario's source. Its
-// errors have the type [Errors] and point at the values in the sweep file.
+// Scenario returns the scenario, and its source, for one combination of values. setting has one value for each element
+// of s.Factors. The errors have the type [Errors] and point at the values in the sweep file.
 func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 	set := make([]string, len(setting))
 	var given []string
@@ -485,7 +511,8 @@ func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 	return nil, nil, errs
 }
 
-// relocateError moves an error in a factor's override to the position of that level in the sweep file.
+// relocateError changes an error about the value of a varying field so that it points at that value in the sweep file,
+// instead of at the generated override. It returns any other error unchanged.
 func (s *Sweep) relocateError(e *Error, set, setting []string) *Error {
 	i := slices.IndexFunc(set, func(text string) bool { return e.File == "--set "+text })
 	if i < 0 {
@@ -493,7 +520,7 @@ func (s *Sweep) relocateError(e *Error, set, setting []string) *Error {
 	}
 	f := s.Factors[i]
 	k := slices.Index(f.Levels, setting[i])
-	if k < 0 { // a search has generated this value, so it is not in the file
+	if k < 0 { // The search for a threshold has generated this value, so the value is not in the file.
 		return e
 	}
 	moved := s.errorAt(f.nodes[k], e.Msg, e.Hint)
@@ -502,19 +529,19 @@ func (s *Sweep) relocateError(e *Error, set, setting []string) *Error {
 	return moved
 }
 
-// Mistake returns an error at the position of w.
+// Mistake returns an error with the given message and hint that points at the expression w in the sweep file.
 func (s *Sweep) Mistake(w Words, msg, hint string) error { return Errors{s.errorAt(w.node, msg, hint)} }
 
-// TooMuch returns an error at the position of the vary field. It is for any problem of the sweep as a whole, such as
-// too many runs.
+// TooMuch returns an error that points at the vary field of the sweep file. Use it for any problem of the sweep as a
+// whole, such as too many runs.
 func (s *Sweep) TooMuch(msg, hint string) error { return Errors{s.errorAt(s.vary, msg, hint)} }
 
 func (s *Sweep) errorAt(n *yamldoc.Node, msg, hint string) *Error {
 	return s.file.locateError(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: msg, Hint: hint})
 }
 
-// sweepFieldErrors returns an error message for each sweep field. If a sweep file is read as a scenario, these messages
-// replace "unknown field".
+// sweepFieldErrors returns an error message for each field that only a sweep file has. If a sweep file is read as a
+// scenario, these messages replace "unknown field".
 func sweepFieldErrors() map[string]string {
 	out := map[string]string{}
 	for _, f := range sweepSpec(new(Sweep)).fields {

@@ -11,7 +11,8 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// settingSpec returns the spec of one target setting. store receives the value in its canonical form.
+// settingSpec returns a spec that decodes one setting of a target, such as a field of target.config. store receives the
+// value in its canonical form.
 func settingSpec(s kind.Setting, store func(string)) *spec {
 	l := &leaf{example: s.Default, set: func(t string) error {
 		v, err := s.Canonical(t)
@@ -40,7 +41,7 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 		l.maxValue = s.Most
 		l.pattern = countPattern
 	case kind.Text:
-		// the value is either a word or a duration that the target parses itself
+		// The value is either a word or a duration, and the target parses it itself.
 		if _, err := time.ParseDuration(s.Default); err == nil {
 			l.normalize = func(t string) string { return strings.ToLower(normalizeDurations(t)) }
 		}
@@ -60,8 +61,8 @@ func settingFields(settings []kind.Setting, store func(name, value string)) (fie
 	return fields
 }
 
-// allTargetSettings returns the settings of all target kinds as fields. It is for the schema and for overrides, which
-// do not know the target's kind.
+// allTargetSettings returns the settings of all target kinds as YAML fields. The JSON schema and --set overrides use
+// these fields, because they do not know the target's kind.
 func allTargetSettings(settingsOf func(kind.Kind) []kind.Setting, store func(name, value string)) (fields []field) {
 	for _, k := range target.Defs {
 		for _, f := range settingFields(settingsOf(k.Kind), store) {
@@ -76,8 +77,11 @@ func allTargetSettings(settingsOf func(kind.Kind) []kind.Setting, store func(nam
 	return fields
 }
 
+// configSettings returns the settings that target.config may have for the kind k.
 func configSettings(k kind.Kind) []kind.Setting { return k.Settings }
-func cacheSettings(k kind.Kind) []kind.Setting  { return k.Cache }
+
+// cacheSettings returns the settings that target.downstream may have for the kind k.
+func cacheSettings(k kind.Kind) []kind.Setting { return k.Cache }
 
 // validateConfig validates the settings of a target, individually and in combination.
 func validateConfig(k kind.Kind, config map[string]string) (out []problem) {
@@ -88,7 +92,8 @@ func validateConfig(k kind.Kind, config map[string]string) (out []problem) {
 	return mistakesToProblems("target.config.", mistakes)
 }
 
-// mistakesToProblems converts mistakes in settings to problems. path is the prefix for the name of each setting.
+// mistakesToProblems converts the errors that package kind finds in a target's settings to problems. The path of each
+// problem is path followed by the setting's name.
 func mistakesToProblems(path string, mistakes []kind.Mistake) (out []problem) {
 	for _, m := range mistakes {
 		out = append(out, problem{path: path + m.Setting, msg: m.Msg, hint: m.Hint})

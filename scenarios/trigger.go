@@ -16,15 +16,23 @@ import (
 )
 
 const (
-	defaultTriggerTimeout = 30 * time.Second // counts from the start of the timeline's last entry
-	defaultDowntime       = time.Second      // downtime of a triggered crash that sets neither restart nor for
-	maxGlobBytes          = 100              // limited because the name of a probe's file must hold a match
+	// defaultTriggerTimeout is how long a fault waits for its trigger event by default, counted from the start of the
+	// timeline's last entry.
+	defaultTriggerTimeout = 30 * time.Second
+	// defaultDowntime is how long a node stays down after a triggered crash that has neither a restart field nor a for
+	// field.
+	defaultDowntime = time.Second
+	// maxGlobBytes limits the length of a file pattern. The probe that verifies a fault must encode a name that matches
+	// the pattern in its own file's name.
+	maxGlobBytes = 100
 
-	// triggerMargin separates the end of the fault phase, which waits for triggers, from the end of its last entry.
+	// triggerMargin is added to the fault phase if a fault has a trigger. The end of that phase waits for pending
+	// triggers, and the margin keeps it apart from the end of the last timeline entry.
 	triggerMargin = time.Millisecond
 )
 
-// triggerSpec returns the spec of a fault's when field.
+// triggerSpec returns the spec that decodes a fault's when field: the event, such as a file operation or a log line, at
+// which the fault is injected.
 func triggerSpec(when **plan.Trigger) *spec {
 	t := &plan.Trigger{}
 	ops := append(slices.Clone(plan.FileOps), "all")
@@ -52,7 +60,7 @@ func triggerSpec(when **plan.Trigger) *spec {
 	}
 }
 
-// triggerProblems validates the faults' triggers.
+// validateTriggers validates the when field of each fault.
 func (s *Scenario) triggerProblems() (out []problem) {
 	for i, f := range s.Timeline.Faults {
 		if f.When == nil {
@@ -119,8 +127,8 @@ func checkGlob(glob string) error {
 	return nil
 }
 
-// withDefaultDowntimes returns t with a default length for each triggered crash, disk.damage and fault with restart:
-// never that has no length.
+// withDefaultDowntimes returns t with a default duration for the faults that stop a node and specify no duration. This
+// applies to a crash that has a trigger, to disk.damage, and to a fault with restart: never.
 func (t Timeline) withDefaultDowntimes() Timeline {
 	t.Faults = slices.Clone(t.Faults)
 	for i, f := range t.Faults {
@@ -138,7 +146,8 @@ func (t Timeline) withDefaultDowntimes() Timeline {
 	return t
 }
 
-// margin returns [triggerMargin] if any fault has a trigger, and 0 otherwise.
+// faultPhaseMargin returns the time that is added to the end of the fault phase: [triggerMargin] if any fault has a
+// trigger, and 0 otherwise.
 func (t Timeline) margin() time.Duration {
 	if slices.ContainsFunc(t.Faults, func(f Fault) bool { return f.When != nil }) {
 		return triggerMargin

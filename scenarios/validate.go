@@ -21,22 +21,25 @@ import (
 type problem struct {
 	path       string
 	msg, hint  string
-	suggestion *suggestion // the replacements that msg or hint proposes, if any
-	remedies   []remedy    // candidate changes to a fault; those that work replace the hint
-	start      int         // offset in characters, if the problem concerns only part of the value
-	width      int         // width of that part in characters; 0 for the whole value
-	dependsOn  []string    // paths that the problem depends on; it is not reported if one of them could not be decoded
+	suggestion *suggestion // the replacement values that msg or hint proposes; nil if there are none
+	remedies   []remedy    // candidate corrections of a fault; the corrections that work replace hint
+	start      int         // offset of the invalid part of the value, in characters
+	width      int         // width of the invalid part in characters; 0 if the whole value is invalid
+	// dependsOn lists the paths of the fields that the problem depends on. The problem is not reported if one of these
+	// fields could not be decoded.
+	dependsOn []string
 }
 
 func (p problem) Error() string { return p.msg }
 
-// unknownWord returns the problem of a word that is not one of known. fallback is the hint if none is similar.
+// newUnknownWordProblem returns the problem for a word that is not in the list known. Its hint suggests similar words,
+// or is fallback if no known word is similar.
 func unknownWord(msg, word string, known []string, fallback string) problem {
 	similar := nearest.Suggest(word, known)
 	return problem{msg: msg, hint: cmp.Or(similar.Hint(), fallback), suggestion: spellingSuggestion(similar)}
 }
 
-// problemAt converts an error to a problem, and keeps the error's hint and suggestion.
+// problemAt converts err to a problem at the given path, and keeps the error's hint and suggested replacements.
 func problemAt(path string, err error, dependsOn ...string) problem {
 	p := problem{msg: err.Error()}
 	switch e := err.(type) {
@@ -59,8 +62,8 @@ func problemAt(path string, err error, dependsOn ...string) problem {
 
 var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`) })
 
-// validate returns all problems of a scenario whose defaults are filled in. Unlike [Scenario.problems], it does not try
-// remedies.
+// validate returns all problems of a scenario whose defaults are filled in. Unlike [Scenario.validateWithRemedies], it
+// does not test the corrections that the problems suggest.
 func (s *Scenario) validate() (out []problem) {
 	if !validName().MatchString(s.Name) {
 		out = append(out, problem{
@@ -124,12 +127,14 @@ func (w *Workload) problems() (out []problem) {
 	if w.Value < 1 || w.Value > maxValueBytes {
 		add("value", "value size %dB is out of range (1B to %s)", w.Value, quantity.Size(maxValueBytes))
 	}
-	if bad := w.httpProblems(); bad != nil { // the mix is derived from the requests, so its errors would be redundant
+	// Stop at invalid HTTP requests. The operation mix is derived from the requests, so errors about the mix would be
+	// redundant.
+	if bad := w.httpProblems(); bad != nil {
 		return append(out, bad...)
 	}
 	kind, err := w.catalogEntry()
 	if w.Kind == plan.ToolKind {
-		return out // toolProblems reports this kind
+		return out // validateLoadTool reports an explicitly set tool kind
 	}
 	if err != nil {
 		return append(out, problemAt("workload.kind", err))
@@ -171,6 +176,7 @@ func (w *Workload) problems() (out []problem) {
 	return out
 }
 
+// validateDistribution checks the key distribution and its parameters. The problems have the given path.
 func (k Keys) distProblems(path string) []problem {
 	if k.Hot != 0 && k.Dist != plan.HotDist {
 		return []problem{{path: path, msg: "the keys beside a hot key are uniform", hint: "remove dist or hot"}}
@@ -184,6 +190,7 @@ func (k Keys) distProblems(path string) []problem {
 		k.Dist, k.Zipf)}}
 }
 
+// validateOperationMix checks that mix names only operations in ops, each at most once, and that its shares sum to 1.
 func mixProblems(path string, mix []plan.Share, ops []string) (out []problem) {
 	var sum float64
 	for i, m := range mix {
@@ -204,6 +211,7 @@ func mixProblems(path string, mix []plan.Share, ops []string) (out []problem) {
 	return out
 }
 
+// validate checks the timeline's phases, its repetition and its faults. Node selectors are checked against cluster.
 func (t *Timeline) problems(in selector.Cluster) (out []problem) {
 	for _, p := range []struct {
 		name string

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/target"
 )
 
-// validateSupport rejects each fault and fix whose selector can pick a node that does not support it.
+// validateTargetSupport rejects each fault and fix whose node selector can pick a node that does not support the fault
+// or fix.
 func (s *Scenario) validateSupport() (out []problem) {
 	t := &s.Target
 	for i, f := range s.Timeline.Faults {
@@ -36,8 +37,9 @@ func (s *Scenario) validateSupport() (out []problem) {
 	return out
 }
 
-// unsupportedProblems returns a problem for the fault or fix at path if the selector on can pick a node whose admin
-// socket does not serve adminPath.
+// validateAdminSupport returns a problem for the fault or fix at path if its node selector, on, can pick a node whose
+// admin socket does not serve the URL path adminPath. name is the kind of the fault or fix, and alternativeHint is the
+// problem's hint.
 func (t *Target) unsupportedProblems(path, name, on, adminPath, instead string) []problem {
 	for _, g := range t.selectableGroups(on) {
 		k, known := target.Named(t.toPlan().Of(g).Kind)
@@ -56,8 +58,8 @@ func (t *Target) unsupportedProblems(path, name, on, adminPath, instead string) 
 	return nil
 }
 
-// selectableGroups returns the groups from which a selector can pick nodes. Nodes that are not replicas can be selected
-// only by name.
+// selectableGroups returns the node groups from which the selector on can pick nodes. Nodes that are not replicas can
+// be selected only by name.
 func (t *Target) selectableGroups(on string) []plan.Group {
 	planned := t.toPlan()
 	nodes := planned.Layout().Candidates(selector.Parse(cmp.Or(on, selector.All)))

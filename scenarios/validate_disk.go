@@ -9,13 +9,14 @@ import (
 	"brownout/internal/plan"
 )
 
-// loopProviders are the providers that need each node to have its own file system on a loop device.
+// loopDeviceProviders lists the injection mechanisms that need each node to have its own file system on a loop device.
 var loopProviders = []string{"ext4", "io.max", "blkio.throttle"}
 
-// seccompProvider intercepts the target's system calls, so it works with any kind of disk.
+// seccompProvider is the injection mechanism that intercepts the target's system calls. It works with any kind of disk.
 const seccompProvider = "seccomp"
 
-// needsSlowFS reports whether the fault can be injected only by slowfs or by a device below slowfs.
+// needsSlowFS reports whether the fault can be injected only by slowfs, brownout's FUSE file system, or by a block
+// device below slowfs.
 func (f *Fault) needsSlowFS() bool {
 	switch {
 	case !strings.HasPrefix(f.Kind, "disk.") && f.Kind != "power.loss", f.Kind == "disk.contend",
@@ -27,7 +28,8 @@ func (f *Fault) needsSlowFS() bool {
 	return f.Provider != seccompProvider && !slices.Contains(loopProviders, f.Provider)
 }
 
-// validatePlainDisk rejects the faults that need slowfs if the target has disk: plain.
+// validatePlainDisk rejects the faults that need the FUSE file system slowfs if the target has disk: plain, which
+// selects the host's file system.
 func (s *Scenario) validatePlainDisk() (out []problem) {
 	if s.Target.Disk != diskPlain {
 		return nil
@@ -44,7 +46,8 @@ func (s *Scenario) validatePlainDisk() (out []problem) {
 	return out
 }
 
-// validateDisks rejects faults that together need two kinds of disk. A node's disk is chosen before the node starts.
+// validateDiskCompatibility rejects a timeline in which one fault needs a loop device and another needs the FUSE file
+// system slowfs. A node has only one disk, which is chosen before the node starts.
 func (t *Timeline) validateDisks() (out []problem) {
 	other := slices.IndexFunc(t.Faults, func(f Fault) bool { return f.needsSlowFS() })
 	for i, f := range t.Faults {
@@ -61,7 +64,8 @@ func (t *Timeline) validateDisks() (out []problem) {
 	return out
 }
 
-// validateFiles checks a disk fault's glob, and the parameters of each kind of damage.
+// validateFileParams checks the file pattern of a disk fault. For disk.damage, it also checks that each parameter
+// applies to the selected kind of damage.
 func (f *Fault) validateFiles() (out []problem) {
 	if err := checkGlob(f.Params.String("file")); err != nil {
 		out = append(out, problemAt(joinPath(f.Kind, "file"), err))

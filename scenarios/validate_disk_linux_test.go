@@ -9,8 +9,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// TestProviderDiskListsMatchPackageFaults compares the disks that validation assumes for each provider with those
-// that package faults requests. Validation has its own lists because it must also work on systems other than Linux.
+// The test compares the kind of disk that validation assumes for each injection mechanism with the kind that package
+// faults requests. Validation has its own lists because it must also work on systems other than Linux.
 func TestProviderDiskListsMatchPackageFaults(t *testing.T) {
 	for _, k := range plan.Kinds {
 		for _, p := range k.Providers {

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// validateDNS checks the parameters of DNS faults, and the parameter address: new.
+// validateDNS checks the parameters of DNS faults. It also checks address: new, with which a crashed node restarts at a
+// new address.
 func (f *Fault) validateDNS() (out []problem) {
 	p := f.Params
 	reject := func(name string, remedies []remedy, format string, args ...any) {
@@ -33,6 +34,7 @@ func (f *Fault) validateDNS() (out []problem) {
 	return out
 }
 
+// isValidHostPattern reports whether name is a DNS host name, in which * may stand for any text.
 func validHostPattern(name string) bool {
 	return len(name) <= 253 && regexp.MustCompile(`^([\w*-]{1,63}(\.|$))+$`).MatchString(name)
 }

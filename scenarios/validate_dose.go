@@ -11,8 +11,8 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// validateSettings rejects a fault that would have no effect, or could not be verified, with the target settings
-// config.
+// validateAgainstTargetConfig rejects a fault that would have no effect, or could not be verified, on a target with the
+// settings in config.
 func (f *Fault) validateSettings(config map[string]string) []problem {
 	p := f.Params
 	configured := cmp.Or(config["codec"], "binary")
@@ -42,9 +42,11 @@ func (f *Fault) validateSettings(config map[string]string) []problem {
 	return nil
 }
 
+// switchCodecRemedy lists the corrections for a codec.switch fault that would change nothing.
 var switchCodecRemedy = remedy{"codec: json", "codec: xml"}
 
-// delayVerifyMargin is how much longer than its delay a fault must be active for the delay to be measured.
+// delayVerifyMargin is the minimum time by which a delay fault must outlast the delay that it adds. With less time, the
+// delay cannot be measured.
 const delayVerifyMargin = 200 * time.Millisecond
 
 // validateFeasibility checks a fault's parameters against each other and against its length. It rejects a fault that no
@@ -128,7 +130,8 @@ func (f *Fault) validateFeasibility() (out []problem) {
 			period = p.Duration("period")
 		}
 		tasks := 1 + time.Duration(p.Float("contenders"))
-		if limit := period * 9 / 10 / tasks; p.Duration("hold") > limit { // the same limit that the target enforces
+		// The target enforces the same limit: the lock may be held for at most 90% of the period.
+		if limit := period * 9 / 10 / tasks; p.Duration("hold") > limit {
 			reject("hold", []remedy{
 				{durationField("hold", limit.Truncate(time.Microsecond))},
 				{durationField("period", 2*tasks*p.Duration("hold")), "no contenders"},

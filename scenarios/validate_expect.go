@@ -15,8 +15,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// MetricScope returns the operations, phases, entries and nodes that metrics of this scenario can refer to. Unlike for
-// [Resolve], the scenario need not be valid.
+// MetricScope returns the operations, phases, timeline entries and nodes that a metric expression can refer to in the
+// scenario s. Unlike [Resolve], it does not require a valid scenario.
 func MetricScope(s *Scenario) metric.Scope {
 	t := s.Timeline
 	load := s.planLoad()
@@ -44,7 +44,8 @@ func MetricScope(s *Scenario) metric.Scope {
 	return scope
 }
 
-// validateExpectation validates one line of expect against this scenario.
+// validateExpectation checks that the expectation text, which is at path in the scenario, parses and refers only to
+// things that the scenario has.
 func (s *Scenario) validateExpectation(path, text string) []problem {
 	scope := MetricScope(s)
 	sentence, err := expect.Parse(text, scope.Ops...)
@@ -86,7 +87,8 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 	return out
 }
 
-// checkLocation returns an error if a diagnosis cannot name the location at.
+// checkDiagnosisLocation returns an error unless at is empty, or is a location that a diagnosis can report: a node's
+// name, leader or follower.
 func checkLocation(at string, in selector.Cluster) error {
 	known := append(in.Nodes.Names(), selector.Leader, selector.Follower)
 	if at == "" || slices.ContainsFunc(known, func(name string) bool { return strings.EqualFold(name, at) }) {
@@ -107,7 +109,9 @@ func (s *Scenario) validateCheckName(sentence expect.Sentence, report func(word,
 	names, known := expect.ChecksOf[workload]
 	if !s.Workload.Source().Keyed {
 		names = nil
-		known = sentence.Check == expect.Named // unkeyedProblems reports the built-in checks
+		// Without keys, check only the names of the user's own checks here. validateKeylessExpectations reports
+		// expectations about linearizability and durability.
+		known = sentence.Check == expect.Named
 	}
 	for _, c := range s.checksWithDefaults() {
 		names = append(slices.Clip(names), strings.ToLower(c.Name))
@@ -129,7 +133,7 @@ func asciiLower(r rune) rune {
 	return r
 }
 
-// periodsHint returns a hint that lists the periods that an expectation can refer to in a timeline without faults.
+// periodsHint returns a hint that lists the phases that an expectation can refer to in a timeline without faults.
 func (t Timeline) periodsHint() string {
 	var periods []string
 	if t.Baseline > 0 {
@@ -141,6 +145,7 @@ func (t Timeline) periodsHint() string {
 	return "write " + strings.TrimPrefix(strings.Join(periods, ", ")+" or in run", " or ")
 }
 
+// faultListHint returns a hint that lists the ID and the kind of each fault.
 func (s *Scenario) faultHint() string {
 	var words []string
 	for i, f := range s.Timeline.Faults {

@@ -14,8 +14,8 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// problems validates a fault. The paths of the problems are relative to the fault. If mustEnd is true, a fault that
-// would last until it is removed is rejected.
+// validate checks one fault of the timeline. The paths of the returned problems are relative to the fault. If mustEnd
+// is true, a fault that would last until it is removed is rejected.
 func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 	k, ok := plan.KindNamed(f.Kind)
 	if !ok {
@@ -40,7 +40,7 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 	if r := plan.Cannot(f.Kind, f.Provider, f.Params); r != nil {
 		path := joinPath(k.Name, r.Param)
 		needs := []string(nil)
-		// the parameter has its default value, so point at the provider instead
+		// If the file does not set the unsupported parameter, the error points at the provider field instead.
 		if p, _ := findParam(k, r.Param); !f.Params.Has(p.Key()) {
 			path = joinPath(k.Name, "provider")
 			needs = []string{k.Name}
@@ -53,8 +53,8 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 	return append(out, f.validateSelectors(k, in)...)
 }
 
-// validateParams checks a fault's parameters and their combinations. It repeats the decoder's checks, because a Go
-// literal is not decoded.
+// validateParams checks a fault's parameters and their combinations. It repeats the decoder's checks, because a
+// scenario that is built in Go code is not decoded.
 func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	known := map[string]bool{}
 	for _, p := range k.Params {
@@ -137,7 +137,7 @@ func (f *Fault) validateQuota() []problem {
 		period = cgroup.DefaultPeriod
 	}
 	if period < cgroup.MinPeriod || period > cgroup.MaxPeriod {
-		return nil // the parameter's bounds check reports this
+		return nil // validateParams reports a period that is out of range
 	}
 	q, err := cgroup.QuotaFor(percent, period)
 	if err != nil {
@@ -152,7 +152,7 @@ func (f *Fault) validateQuota() []problem {
 	return nil
 }
 
-// validateNet checks the parameters of a network fault against each other and against the fault's length.
+// validateNetworkParams checks the parameters of a network fault against each other and against the fault's duration.
 func (f *Fault) validateNet() (out []problem) {
 	reject := func(name, format string, args ...any) {
 		out = append(out, problem{path: joinPath(f.Kind, name), msg: fmt.Sprintf(format, args...)})
@@ -203,7 +203,8 @@ func (f *Fault) validateNet() (out []problem) {
 	return out
 }
 
-// length returns how long a fault lasts, or 0 if it sets none of for, length and restart.
+// length returns how long a fault lasts: the value of its for field, or else of its length or restart parameter. It
+// returns 0 if none of these is set.
 func (f *Fault) length() time.Duration {
 	switch {
 	case f.For != 0:
@@ -214,6 +215,8 @@ func (f *Fault) length() time.Duration {
 	return f.Params.Duration("restart")
 }
 
+// validateDuration checks the fault's for field against its parameters length, every and restart. If mustEnd is true,
+// it also rejects a fault that would never end.
 func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	length := f.Params.Duration("length")
 	every := f.Params.Duration("every")
@@ -242,7 +245,7 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 				quantity.Duration(every)), remedies: remediesOf(durationField("every", 2*length), "no every"),
 		})
 	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length:
-		// pareto pauses last 1.9 times their median on average
+		// Pauses with a Pareto distribution last 1.9 times their median on average.
 		out = append(out, problem{
 			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("heavy-tailed pauses with a median of %s average nearly twice that, too long to "+

@@ -23,7 +23,7 @@ func (t *Target) isRoutingKeyword(endpoints string) bool {
 		(endpoints == plan.RouteRoundRobin && t.groupIndex(endpoints) < 0)
 }
 
-// validateGroups checks the groups, their programs and the setup steps.
+// validateGroups checks the target's node groups, their programs and the setup steps.
 func (t *Target) validateGroups() (out []problem) {
 	planned := t.toPlan()
 	total := 0
@@ -85,8 +85,8 @@ func (t *Target) validateGroups() (out []problem) {
 	})
 }
 
-// validateGroup checks the settings and the program of a group's nodes. It reports an inherited mistake at the target's
-// field.
+// validateGroup checks the settings and the program of a group's nodes. If the group has inherited an invalid value,
+// the problem points at the target's field instead of the group's.
 func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, places []program.Place) (out []problem) {
 	path := "target.groups." + g.Name + "."
 	if k, ok := target.Named(groupTarget.Kind); !ok {
@@ -142,12 +142,13 @@ func (t *Target) validateSetup(places []program.Place) (out []problem) {
 	return out
 }
 
+// groupIndex returns the index of the named group in t.Groups, or -1 if there is no such group.
 func (t *Target) groupIndex(name string) int {
 	return slices.IndexFunc(t.Groups, func(g plan.Group) bool { return g.Name == name })
 }
 
-// findCycle extends a chain of groups along their after dependencies. It returns the chain if it leads back to the
-// first group, and nil otherwise.
+// findStartOrderCycle searches for a cycle in the start order of the groups, by extending chain along their after
+// fields. It returns the extended chain if that leads back to chain[0], and nil otherwise.
 func (t *Target) findCycle(chain []string, seen map[string]bool) []string {
 	i := t.groupIndex(chain[len(chain)-1])
 	if i < 0 || seen[t.Groups[i].Name] {
@@ -217,7 +218,8 @@ func (s *Scenario) validateEndpoints() []problem {
 		return reject("set its port", "%s has no client port", endpoints)
 	case s.ClusterOnly || !s.Workload.Source().Adjustable:
 	case !builtIn && len(p.Client) == 0 && t.hasClient() && endpoints != selector.Client:
-		// The client is missing only for a proxy, which uses the client protocol of the replicas.
+		// Only the selected proxy lacks a client protocol. That is valid, because a proxy uses the protocol of the
+		// replicas.
 	case !builtIn && len(p.Client) == 0 && places[entry].Auxiliary && p.Container == nil:
 		name := places[entry].Group
 		return []problem{{
@@ -237,10 +239,10 @@ func (s *Scenario) validateEndpoints() []problem {
 	return nil
 }
 
-// selectorCluster returns the cluster that selectors are validated against.
+// selectorCluster returns the description of the cluster against which node selectors are validated.
 func (t Target) selectorCluster() selector.Cluster { return t.toPlan().Cluster() }
 
-// clusterPaths are the fields that determine the result of [Target.selectorCluster].
+// clusterFieldPaths lists the paths of the scenario fields that determine the result of [Target.selectorCluster].
 var clusterPaths = []string{
 	"target.nodes", "target.groups", "target.config.shards", "target.downstream",
 	"target.leader",

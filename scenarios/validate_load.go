@@ -11,7 +11,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// loadEntryProblem returns a problem at the load entry i that results from its combination with other entries.
+// combinedLoadProblem returns a problem at the given field of load entry i. It is for errors that result from the
+// combination of that entry with other entries.
 func loadEntryProblem(i int, field, hint, format string, a ...any) []problem {
 	return []problem{{
 		path: fmt.Sprintf("timeline.load[%d].%s", i, field), msg: fmt.Sprintf(format, a...), hint: hint,
@@ -19,8 +20,9 @@ func loadEntryProblem(i int, field, hint, format string, a ...any) []problem {
 	}}
 }
 
-// overlapProblems applies the limits of a rate to overlapping entries, whose factors multiply. The rate peaks where an
-// entry starts or ends. Repetitions do not overlap.
+// validateOverlappingLoad checks that the request rate stays within its limits where load entries overlap, in which
+// case their rate factors multiply. It checks only the times at which an entry starts or ends, because the rate peaks
+// at these times. Repetitions do not overlap.
 func (s *Scenario) overlapProblems() []problem {
 	entries := s.Timeline.Load
 	var order []int // indexes of the entries, in the order in which they apply
@@ -35,7 +37,8 @@ func (s *Scenario) overlapProblems() []problem {
 		rate := quantity.Rate{PerS: s.Workload.Load.Rate, OfMax: s.Workload.Load.OfMax}
 		var active []int
 		excess := func() bool { return rate.PerS > maxRate || rate.OfMax > maxPercentOfMax }
-		var offenders []int // the active entries, up to the one after which the rate stays too high
+		// offenders lists the active entries, up to and including the entry after which the rate stays too high.
+		var offenders []int
 		var reached quantity.Rate
 		for _, i := range order {
 			if e := &entries[i]; e.At <= at && at < e.At+e.For {
@@ -47,7 +50,7 @@ func (s *Scenario) overlapProblems() []problem {
 					offenders = active
 					reached = rate
 				}
-				// stop here: a later entry could not replace so high a rate without a rounding error
+				// Stop at an extremely high rate, because a later entry could not replace it without a rounding error.
 				if rate.PerS > maxRate*maxRate {
 					break
 				}
@@ -60,7 +63,7 @@ func (s *Scenario) overlapProblems() []problem {
 	return nil
 }
 
-// peakRate returns the highest rate during the entry, given the rate base that applies without the entry.
+// peakRate returns the highest request rate during the entry. base is the rate that would apply without the entry.
 func (e *LoadEntry) peakRate(base quantity.Rate) quantity.Rate {
 	full := base
 	switch {
@@ -75,6 +78,8 @@ func (e *LoadEntry) peakRate(base quantity.Rate) quantity.Rate {
 	return full
 }
 
+// excessiveRateProblem returns the problem for the overlapping load entries with the given indexes, which together
+// reach a rate that is too high.
 func overlapProblem(entries []int, rate quantity.Rate) []problem {
 	last := entries[len(entries)-1]
 	var ids []string
@@ -94,8 +99,8 @@ func overlapProblem(entries []int, rate quantity.Rate) []problem {
 		maxPercentOfMax)
 }
 
-// zipfProblems limits the total size of the load generator's zipf tables. Each distinct exponent needs a table with one
-// weight per key.
+// validateZipfTableSize limits the total size of the load generator's tables for Zipf distributions. Each distinct
+// exponent needs a table with one weight for each key.
 func (s *Scenario) zipfProblems() []problem {
 	keys := s.Workload.Keys
 	base, _ := keys.distParams()

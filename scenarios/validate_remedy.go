@@ -11,11 +11,12 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// A remedy is one way to correct an invalid fault. It lists candidates in order of preference, and the first that works
-// is suggested. A candidate is either fields in YAML syntax ("from: n1, to: n2") or "no FIELD".
+// A remedy is one way to correct an invalid fault. It lists candidate edits in order of preference, and the first edit
+// that makes the fault valid is suggested to the user. An edit either sets fields, in YAML syntax ("from: n1, to: n2"),
+// or removes a field ("no FIELD").
 type remedy []string
 
-// remediesOf returns one remedy for each candidate.
+// newRemedies returns a separate remedy for each of the candidate edits.
 func remediesOf(candidates ...string) (out []remedy) {
 	for _, c := range candidates {
 		out = append(out, remedy{c})
@@ -23,7 +24,8 @@ func remediesOf(candidates ...string) (out []remedy) {
 	return out
 }
 
-// longerFor returns a remedy that sets the fault's "for" field to at least minLength, preferably to a round duration.
+// longerDurationRemedy returns a remedy that sets the fault's "for" field to at least minLength, preferably to a round
+// duration.
 func longerFor(minLength time.Duration) (out remedy) {
 	const s, m = time.Second, time.Minute
 	for _, d := range []time.Duration{2 * s, 5 * s, 10 * s, 20 * s, 30 * s, m, 2 * m, 5 * m, 15 * m, 30 * m, 60 * m} {
@@ -37,11 +39,11 @@ func longerFor(minLength time.Duration) (out remedy) {
 // durationField formats a duration field in YAML syntax, such as "for: 2s".
 func durationField(field string, d time.Duration) string { return field + ": " + quantity.Duration(d) }
 
-// maxCombinedChanges is the maximum number of candidates that one suggestion may combine.
+// maxCombinedEdits is the maximum number of edits of a fault that one hint may combine.
 const maxCombinedChanges = 3
 
-// problems returns all problems of a scenario whose defaults are filled in. It tries the remedies of each fault, and
-// suggests only those that cause no new problem.
+// validateWithRemedies returns all problems of a scenario whose defaults are filled in. For each problem of a fault, it
+// tries the candidate corrections, and puts the corrections that cause no new problem into the hint.
 func (s *Scenario) problems() []problem {
 	all := s.validate()
 	for n := range all[:min(len(all), maxErrors)] {
@@ -64,8 +66,9 @@ func (s *Scenario) problems() []problem {
 	return all
 }
 
-// tryRemedy returns the first candidate of r after which fault i has only the known problems, or "" if there is none.
-// If every candidate causes a new problem, it tries to combine a candidate with a remedy for that problem.
+// tryRemedy returns the first edit in r that, when applied to fault i, leaves the scenario with only the problems in
+// known. If every edit causes a new problem, it tries to combine an edit with a remedy for that new problem, using at
+// most maxEdits edits. It returns "" if nothing works.
 func (s *Scenario) tryRemedy(i int, r remedy, known []problem, changes int) string {
 	type attempt struct {
 		words   string
@@ -87,7 +90,7 @@ func (s *Scenario) tryRemedy(i int, r remedy, known []problem, changes int) stri
 		}
 		failed = append(failed, attempt{words, &changed, left[0]})
 	}
-	// follow up at most two candidates, because the recursion grows exponentially
+	// Try to combine only the first two failed edits, because the cost of the recursion grows exponentially.
 	for _, a := range failed[:min(len(failed), 2)] {
 		if changes == 1 || !isUnder(a.next.path, fmt.Sprintf("timeline.faults[%d]", i)) {
 			continue
@@ -103,7 +106,8 @@ func (s *Scenario) tryRemedy(i int, r remedy, known []problem, changes int) stri
 	return ""
 }
 
-// applyCandidate applies a candidate of a remedy to the fault, and reports whether its values are valid.
+// applyEdit applies one edit of a [remedy] to the fault, such as "for: 5s" or "no profile". It reports whether the
+// edit's values are valid.
 func (f *Fault) applyCandidate(words string) bool {
 	k, _ := plan.KindNamed(f.Kind)
 	f.Params = f.Params.Clone()

@@ -13,8 +13,8 @@ import (
 	"brownout/internal/target"
 )
 
-// remedyTargets returns a target in YAML for each kind except compose. The exec target is a program with minimal
-// capabilities.
+// targetsOfEachKind returns a target in YAML for each target kind except compose. The exec target is a program with
+// minimal capabilities.
 func remedyTargets() (out []string) {
 	for _, name := range target.Names() {
 		if name == "exec" {
@@ -27,15 +27,16 @@ func remedyTargets() (out []string) {
 	return out
 }
 
-// A faultEntry is a fault of the timeline, stored as fields that a remedy can change.
+// An editableFault is a fault of the timeline, stored as the text of its YAML fields so that a test can edit them.
 type faultEntry struct {
 	kind   string
 	fields map[string]string
 }
 
+// hintEditRegexp matches one edit in a hint: either "no FIELD" or "FIELD: VALUE".
 var remedyField = regexp.MustCompile(`no (\w+)|(\w+): (\{[^}]*\}|"[^"]*"|every pair|[^ ,]+)`)
 
-// withRemedy returns a copy of e that is changed as a user would change it after reading the hint words.
+// withEdits returns a copy of e with the edits that a user would make after reading hint.
 func (e faultEntry) withRemedy(words string) faultEntry {
 	fields := map[string]string{}
 	maps.Copy(fields, e.fields)
@@ -47,6 +48,7 @@ func (e faultEntry) withRemedy(words string) faultEntry {
 	return faultEntry{e.kind, fields}
 }
 
+// parseErrors parses a scenario that has the given target and the single fault e, and returns the errors.
 func (e faultEntry) parse(target string) Errors {
 	outer, inner := []string{"at: 0s"}, []string{}
 	for _, name := range slices.Sorted(maps.Keys(e.fields)) {
@@ -63,7 +65,7 @@ func (e faultEntry) parse(target string) Errors {
 	return errs
 }
 
-// TestRemediesAreAccepted checks that each alternative in the hint of a rejected fault makes the fault valid.
+// The test checks that each alternative in the hint for a rejected fault makes the fault valid.
 func TestRemediesAreAccepted(t *testing.T) {
 	kv, exec := "{kind: kvserver}", remedyTargets()[slices.Index(target.Names(), "exec")]
 	for _, tt := range []struct{ target, kind, words string }{
@@ -127,8 +129,8 @@ func exampleFault(k plan.Kind) faultEntry {
 	return e
 }
 
-// TestSuggestedFaultsAreAccepted checks that the error for an unsupported fault suggests other faults, and that the
-// target supports each of them.
+// The test checks that the error for a fault that the target does not support suggests other faults, and that the
+// target supports each suggested fault.
 func TestSuggestedFaultsAreAccepted(t *testing.T) {
 	for _, target := range remedyTargets() {
 		for _, k := range plan.Kinds {

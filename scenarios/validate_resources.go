@@ -13,7 +13,7 @@ import (
 	"brownout/internal/target/program"
 )
 
-// endpoints returns the target's nodes, and all names that select nodes: node names, group names and "all".
+// nodesAndNames returns the target's nodes, and all names that select nodes: node names, group names and "all".
 func (t Target) endpoints() (nodes []plan.Endpoint, names []string) {
 	for _, p := range program.Planned(t.toPlan()) {
 		nodes = append(nodes, plan.Endpoint{Name: p.Name, Group: p.Group})
@@ -23,6 +23,8 @@ func (t Target) endpoints() (nodes []plan.Endpoint, names []string) {
 	return nodes, append(slices.Compact(names), plan.AllNodes)
 }
 
+// newUnknownNameProblem returns the problem for a name that is not in names. noun is what the name should refer to,
+// such as "node or group".
 func unknownNameProblem(path, what, name string, names []string) problem {
 	msg := fmt.Sprintf("there is no %s %q", what, name)
 	return problemAt(path, unknownWord(msg, name, names, "names: "+strings.Join(names, ", ")), clusterPaths...)
@@ -63,6 +65,7 @@ func (s *Scenario) resourceProblems() (out []problem) {
 	return append(out, s.topologyProblems()...)
 }
 
+// validateTopology checks network.regions and network.delays against the target's nodes.
 func (s *Scenario) topologyProblems() (out []problem) {
 	top := s.Network.Topology
 	if top == nil {

@@ -9,7 +9,8 @@ import (
 	"brownout/internal/selector"
 )
 
-// validateSelectors checks the fault's selectors and its follow field against the cluster.
+// validateSelectors checks the fault's node selectors, such as on, from and to, against the cluster. It also checks
+// that follow: role is used only with a selector that names a role.
 func (f *Fault) validateSelectors(k plan.Kind, in selector.Cluster) (out []problem) {
 	report := func(name string, err error) {
 		if err != nil {
@@ -45,8 +46,8 @@ func (f *Fault) validateSelectors(k plan.Kind, in selector.Cluster) (out []probl
 	return out
 }
 
-// mayNameRole reports whether any of the fault's selectors depends on the nodes' roles. An invalid selector counts as
-// one that does.
+// mayNameRole reports whether any of the fault's node selectors depends on a role, such as leader. It also returns true
+// if a selector is invalid.
 func (f *Fault) mayNameRole() bool {
 	return slices.ContainsFunc([]string{
 		f.On, f.From, f.To, f.Split, f.Params.String("isolate"),
@@ -58,7 +59,8 @@ func (f *Fault) mayNameRole() bool {
 	})
 }
 
-// validateLinks checks from, to, split and plane. The paths of the problems are relative to the kind's mapping.
+// validateLinks checks the fields from, to, split and plane of a network fault. The paths of the returned problems are
+// relative to the YAML mapping under the kind's name.
 func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) {
 	if f.On != "" {
 		out = append(out, problem{path: "", msg: k.Name + " requires on", hint: "write from: and to:"})
@@ -128,10 +130,10 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			hint: "name the nodes: client is the other end on this plane",
 		})
 	case f.Plane == "client":
-		// On the client plane, f.From selects the nodes that send to clients and f.To selects the nodes that receive
-		// from clients, so the two may be equal.
+		// For client traffic, f.From selects the nodes that send to clients, and f.To selects the nodes that receive
+		// from clients. The two selectors may therefore be equal.
 	case from.Text == "" || from != to:
-	case from.Kind == selector.Fixed: // a fixed name, such as client or cache
+	case from.Kind == selector.Fixed: // both selectors name the same fixed endpoint, such as client or cache
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to %[1]s", from.Name)})
 	case from.Kind == selector.Role:
 		out = append(out, problem{
@@ -173,7 +175,7 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 			msg:  shape + " cannot be combined with from or to: it names both sides; remove one",
 		})
 	}
-	// the clients can be the other side, even if all nodes are isolated
+	// If the partition affects client traffic, the clients form the other side, so even all nodes may be isolated.
 	withClient := bridge == "" && (f.Plane == "client" || f.Plane == "both")
 	for _, s := range []struct{ name, words string }{{"isolate", isolate}, {"bridge", bridge}} {
 		if s.words == "" {
@@ -186,7 +188,7 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 			out = append(out, problem{path: s.name, msg: s.name + ": all leaves no node on the other side"})
 		}
 	}
-	groups := 1 // number of groups that the unselected nodes must form
+	groups := 1 // minSides is the number of sides of the partition that the unselected nodes must form.
 	switch {
 	case bridge != "":
 		groups = 2

@@ -15,8 +15,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// referencePattern matches ${secret:NAME}, ${NAME}, ${NAME:-default}, ${NAME-default} and ${NAME:?message}, the escape
-// $${, and any other ${.
+// variableReferenceRegexp matches the references ${secret:NAME}, ${NAME}, ${NAME:-default}, ${NAME-default} and
+// ${NAME:?message}. It also matches the escape $${, and any other ${ so that it can be reported as invalid.
 var referencePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\$\$\{(?:secret:)?|\$\{(?:(secret:)?([A-Za-z_]\w*)(?:(:?[-?])([^{}]*))?\})?`)
 })
@@ -28,8 +28,8 @@ func expandVariables(text string) (string, error) {
 	return out, err
 }
 
-// expandSelected is like [expandVariables], but replaces only the references that wanted accepts. It also returns the
-// variables that it used.
+// expandSelectedVariables is like [expandVariables], but replaces only the references for which wanted returns true. It
+// also returns the variables that it expanded.
 func expandSelected(text string, wanted func(reference string) bool) (out string, used []yamldoc.Variable, err error) {
 	size := 0
 	out = referencePattern().ReplaceAllStringFunc(text, func(whole string) string {
@@ -75,8 +75,8 @@ func expandSelected(text string, wanted func(reference string) bool) (out string
 	return out, used, err
 }
 
-// keepsReferences reports whether ${ is literal text in a value, because it may be meant for a shell or for the target.
-// path has no list indexes.
+// isExemptFromExpansion reports whether ${NAME} is left unexpanded in the value at path, because the text may be meant
+// for a shell or for the target. path has no list indexes.
 func keepsReferences(path, value string) bool {
 	path = stripGroup(strings.TrimPrefix(path, "vary."))
 	if path == "target.setup" || (strings.HasPrefix(path, "target.setup") && strings.HasSuffix(path, ".command")) {
@@ -104,10 +104,10 @@ func keepsReferences(path, value string) bool {
 		keyReference().MatchString(value)
 }
 
-// keyReference matches a selector that names a key with ${ in it.
+// keyWithReferenceRegexp matches a node selector such as "leader of key ${X}", in which a key's name contains ${.
 var keyReference = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^$]*\sof\s+key\s[^,|]*\$\{`) })
 
-// eachScalar calls visit for every scalar at or below n, with its path without list indexes.
+// forEachScalar calls visit for every scalar at or below n. The path that it passes to visit has no list indexes.
 func eachScalar(n *yamldoc.Node, path string, visit func(n *yamldoc.Node, path string)) {
 	if n.Kind == yamldoc.Scalar {
 		visit(n, path)

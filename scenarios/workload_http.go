@@ -26,25 +26,25 @@ const (
 
 // HTTP describes the load of a [Workload] of kind http.
 type HTTP struct {
-	Port     int               // default: the client port of the nodes that Workload.Endpoints selects
+	Port     int               // server port; default: the client port of the nodes that Workload.Endpoints selects
 	Scheme   string            // http or https; default: https if the target has TLS
 	Headers  map[string]string // headers that are sent with every request
-	Requests []Request         // default: GET /
+	Requests []Request         // the requests to send; default: a single GET /
 }
 
 // A Request is one operation of an HTTP load. Its path, header values and body may hold the placeholders {key},
 // {key.number}, {id} and {value}.
 type Request struct {
-	Name    string   // for metrics, as in p99(checkout); default: from the method and the path
+	Name    string   // name in metrics, as in p99(checkout); default: derived from the method and the path
 	Weight  *float64 // relative frequency; default 1
-	Method  string   // default GET, or POST with a body
+	Method  string   // HTTP method; default GET, or POST if there is a body
 	Path    string
 	Headers map[string]string
 	Body    string
-	Status  []string // accepted codes and classes; default 2xx and 3xx
+	Status  []string // status codes and classes that count as success; default 2xx and 3xx
 }
 
-// httpFields returns the workload fields that describe an HTTP load.
+// httpFields returns the YAML fields of a workload that describe an HTTP load.
 func httpFields(w *Workload) []field {
 	h := func() *HTTP {
 		if w.HTTP == nil {
@@ -75,6 +75,7 @@ func httpFields(w *Workload) []field {
 	}
 }
 
+// requestSpec returns the spec that decodes one entry of workload.requests into r.
 func requestSpec(r *Request) *spec {
 	weight := parsedSpec("relative frequency; 0 for a request that only a mix selects (default 1)", "3", "", &r.Weight,
 		func(t string) (*float64, error) {
@@ -107,15 +108,15 @@ func requestSpec(r *Request) *spec {
 	}
 }
 
-// presetKind sets the kind to http if the file has workload.requests. It runs before the file is decoded, because the
-// kind determines which names are valid in a mix.
+// inferHTTPKind sets the workload's kind to http if the file has workload.requests and no workload.command. It runs
+// before the file is decoded, because the kind determines which operation names are valid in workload.mix.
 func (w *Workload) presetKind(root *yamldoc.Node) {
 	if root.Find("workload.requests") != nil && root.Find("workload.command") == nil {
 		w.Kind = plan.HTTPKind
 	}
 }
 
-// catalogEntry returns the catalog's description of the workload, which includes its operations.
+// catalogEntry looks up the workload's kind in package catalog. The result lists the operations of the workload.
 func (w *Workload) catalogEntry() (catalog.Workload, error) {
 	return catalog.For(plan.Load{Kind: w.Kind, HTTP: w.httpLoad()})
 }
@@ -128,7 +129,8 @@ func (w *Workload) requests() []Request {
 	return w.HTTP.Requests
 }
 
-// httpLoad returns the plan's HTTP load with its defaults, or nil for another kind.
+// planHTTPLoad returns the plan form of an HTTP load, with its defaults. It returns nil if the workload's kind is not
+// http.
 func (w *Workload) httpLoad() *plan.HTTPLoad {
 	if w.Kind != plan.HTTPKind {
 		return nil
@@ -174,10 +176,11 @@ func requestName(method, path string) string {
 	return fmt.Sprintf("%.32s", method+"_"+cmp.Or(strings.Join(words, "_"), "root"))
 }
 
+// weightOrDefault returns the request's weight, or 1 if the weight is not set.
 func (r Request) weight() float64 { return *cmp.Or(r.Weight, new(1.0)) }
 
-// withHTTPDefaults fills in the defaults of an HTTP load. It derives the mix from the weights, and spreads the clients
-// over all nodes if the target has no leader.
+// withHTTPDefaults returns s with the defaults of an HTTP load filled in. It derives the operation mix from the weights
+// of the requests, and spreads the clients over all nodes if the target has no leader.
 func (s Scenario) withHTTPDefaults() Scenario {
 	w := &s.Workload
 	if w.Kind != plan.HTTPKind {
@@ -249,7 +252,8 @@ func isReservedOperation(name history.Kind) bool {
 	return slices.Contains(special, name) || name.Row().Background
 }
 
-// httpEndpointProblems validates the servers of an HTTP load: the nodes of workload.endpoints, which run groupTarget.
+// validateHTTPEndpoints checks that the nodes that workload.endpoints selects can serve an HTTP load. groupTarget is
+// the target as it applies to those nodes.
 func (s *Scenario) httpEndpointProblems(groupTarget plan.Target) []problem {
 	load := s.Workload.httpLoad()
 	p := problem{path: "workload.endpoints", dependsOn: []string{"target"}}

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// workloadKindFields returns the fields of workload that only some workload kinds have.
+// workloadKindFields returns the YAML fields of a workload that only some workload kinds have, such as watchers.
 func workloadKindFields(w *Workload) (fields []field) {
 	for _, row := range catalog.Workloads {
 		for _, s := range row.Settings {
@@ -55,7 +55,7 @@ func (s *Scenario) workloadKindProblems() (out []problem) {
 	w := s.Workload
 	row, err := catalog.Named(w.Kind)
 	if err != nil {
-		return nil // Workload.problems reports the unknown kind
+		return nil // Workload.validate reports the unknown kind
 	}
 	for _, name := range slices.Sorted(maps.Keys(w.Settings)) {
 		out = append(out, settingProblems(row, name, w.Settings[name])...)
@@ -68,7 +68,7 @@ func (s *Scenario) workloadKindProblems() (out []problem) {
 		out = append(out, problem{path: "workload.keys.preload", msg: "the workload " + row.Name + " has no preload"})
 	}
 	if w.Kind == plan.HTTPKind {
-		return out // httpEndpointProblems checks the target
+		return out // validateHTTPEndpoints checks that the target supports an HTTP load
 	}
 	k, known := target.Named(s.Target.protocol())
 	workloads := append([]string{catalog.Default}, k.Workloads...)
@@ -76,7 +76,8 @@ func (s *Scenario) workloadKindProblems() (out []problem) {
 		k.Name = p.Name
 		workloads = p.Workloads
 	}
-	if k.Name == "" || k.Name == program.Kind.Name { // a client program receives every operation
+	// A user's client program receives every operation, so there is nothing to check.
+	if k.Name == "" || k.Name == program.Kind.Name {
 		return out
 	}
 	if !slices.Contains(workloads, row.Name) {
@@ -101,7 +102,8 @@ func (s *Scenario) workloadKindProblems() (out []problem) {
 	return out
 }
 
-// unkeyedProblems rejects the expectations that need keys and values, if the load has none.
+// validateKeylessExpectations rejects expectations about linearizability and durability if the load records no keys and
+// values.
 func (s *Scenario) unkeyedProblems() (out []problem) {
 	source := s.Workload.Source()
 	if source.Keyed {
@@ -124,6 +126,7 @@ func (s *Scenario) unkeyedProblems() (out []problem) {
 	return out
 }
 
+// validateWorkloadSetting checks that the workload kind has a setting called name, and that value is valid for it.
 func settingProblems(row catalog.Workload, name, value string) []problem {
 	path := "workload." + name
 	named := func(s catalog.Setting) bool { return s.Name == name }
@@ -164,8 +167,8 @@ func supportedByHint(list func(target.Def) []string, name string) string {
 	return "it runs on " + strings.Join(names, "") + "exec with a client program"
 }
 
-// protocol returns the name of the target kind or protocol whose client sends the operations. It returns "exec" for a
-// client program.
+// clientProtocol returns the name of the built-in client that sends the operations, which is a target kind or a
+// protocol. It returns "exec" if a user's client program sends them.
 func (t *Target) protocol() string {
 	if all := t.replicaPrograms(); len(all) > 0 {
 		if c := all[0].Client; len(c) == 1 && slices.Contains(program.Protocols, c[0]) {
