@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// Block renders a mapping or list in block style, with one entry per line. List items, and nested mappings that hold
-// only scalars, are rendered in flow style.
+// Block renders a mapping or list in YAML block style, with one entry per line. List items, and nested mappings that
+// hold only scalars, are rendered in flow style, with braces and brackets.
 func (n *Node) Block(indent string) string {
 	var b strings.Builder
 	for _, item := range n.Items {
@@ -27,7 +27,7 @@ func (n *Node) Block(indent string) string {
 	return b.String()
 }
 
-// Inline renders n in flow style, on one line.
+// Inline renders n on one line, in YAML flow style.
 func (n *Node) Inline() string {
 	var parts []string
 	for _, item := range n.Items {
@@ -47,7 +47,8 @@ func (n *Node) Inline() string {
 	return Quote(n.Text)
 }
 
-// Quote returns s as a YAML scalar that is valid anywhere.
+// Quote returns s as a YAML scalar that is valid in both block and flow style. It adds quotes only if s might need
+// them.
 func Quote(s string) string {
 	if IsPlain(s) && !strings.EqualFold(s, "null") && !strings.Contains(s, " -") {
 		return s

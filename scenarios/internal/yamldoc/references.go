@@ -6,13 +6,14 @@ import (
 	"sync"
 )
 
-// SecretPrefix starts ${secret:NAME}, which is expanded in every field.
+// SecretPrefix is the start of ${secret:NAME}, a reference to an environment variable with a secret value. Unlike
+// ${NAME}, such a reference is expanded in every field of a scenario.
 const SecretPrefix = "${secret:"
 
-// A Variable is a reference to an environment variable that was expanded, with its value.
+// A Variable is an environment variable that was expanded in a scalar, with its value.
 type Variable struct {
 	Name, Value string
-	Marked      bool // the reference was written as ${secret:NAME}
+	Marked      bool // whether the reference was written as ${secret:NAME}
 }
 
 // Reference returns the text that refers to the variable: ${NAME} or ${secret:NAME}.
@@ -23,16 +24,17 @@ func (v Variable) Reference() string {
 	return "${" + v.Name + "}"
 }
 
-// Inside braces or brackets, YAML would end an unquoted value at the punctuation in ${RATE:-500/s}. Before lexing, each
-// such character is therefore replaced by a Unicode noncharacter, which preserves all column numbers.
+// Inside braces or brackets, YAML would end an unquoted value at the punctuation of a variable reference such as
+// ${RATE:-500/s}. Before lexing, each such character is therefore replaced by a Unicode noncharacter, which preserves
+// all column numbers.
 var (
 	referencePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[A-Za-z_][^{}"'#\\\n]*\}`) })
 	masker           = strings.NewReplacer("{", "\ufdd0", "}", "\ufdd1", ",", "\ufdd2", ":", "\ufdd3")
 	unmasker         = strings.NewReplacer("\ufdd0", "{", "\ufdd1", "}", "\ufdd2", ",", "\ufdd3", ":")
 )
 
-// maskReferences returns text with the punctuation of its variable references masked, and a function that restores any
-// part of the masked text.
+// maskReferences replaces the punctuation of the variable references in text with placeholder characters. It also
+// returns a function that restores the punctuation in any part of the result.
 func maskReferences(text string) (string, func(string) string) {
 	if !strings.Contains(text, "${") || strings.ContainsAny(text, "\ufdd0\ufdd1\ufdd2\ufdd3") {
 		return text, func(s string) string { return s }

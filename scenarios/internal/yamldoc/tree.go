@@ -10,6 +10,7 @@ import (
 // A Kind is the type of a YAML value.
 type Kind int
 
+// The kinds of YAML values.
 const (
 	Scalar Kind = iota
 	Mapping
@@ -24,15 +25,15 @@ func (k Kind) String() string {
 // A Position is a line and a column. Both start at 1, and the column counts characters.
 type Position struct{ Line, Col int }
 
-// A Node is a YAML value with its position, restricted to the subset that scenarios use.
+// A Node is a YAML value with its position in the file. It supports only the subset of YAML that scenarios use.
 type Node struct {
 	Kind    Kind
 	At      Position
 	Text    string   // value of a scalar
-	Raw     string   // source text of a scalar; "" if it spans several lines
-	Flow    bool     // the mapping or list is written with braces or brackets
+	Raw     string   // source text of a scalar, including any quotes; "" if it spans several lines
+	Flow    bool     // whether the mapping or list is written with braces or brackets
 	End     Position // position of the closing bracket of a flow mapping or list
-	Aliased bool     // the node has an anchor or a merge key, or is the copy for an alias
+	Aliased bool     // whether the node has a YAML anchor or a merge key (<<), or was copied for an alias
 	Items   []*Node  // items of a list
 	Keys    []Entry  // entries of a mapping
 
@@ -76,7 +77,7 @@ func CutIndex(path string) (i int, after string, ok bool) {
 	return i, after, opened && closed && err == nil && i >= 0
 }
 
-// Find returns the node at a path, or nil.
+// Find returns the node at a path below n, such as timeline.faults[0].at. It returns nil if there is no such node.
 func (n *Node) Find(path string) *Node {
 	for path != "" && n != nil {
 		if strings.HasPrefix(path, "[") {
@@ -137,7 +138,7 @@ func (n *Node) height() (h int) {
 	return h
 }
 
-// Shift adds lines to the line numbers of n and of its keys. It does not change the nodes below n.
+// Shift adds the given number of lines to the line numbers of n and of its keys. It does not change the nodes below n.
 func (n *Node) Shift(lines int) {
 	n.At.Line += lines
 	n.End.Line += lines

@@ -23,7 +23,7 @@ import (
 	"brownout/internal/nearest"
 )
 
-// Limits of a scenario file. The YAML library's run time is quadratic in the number of tokens.
+// Limits of a scenario file. The number of tokens is limited because the YAML library's run time is quadratic in it.
 const (
 	MaxBytes       = 1 << 20
 	maxTokens      = 20_000
@@ -154,6 +154,7 @@ func positionOf(t *token.Token) Position {
 	return Position{max(1, t.Position.Line), max(1, t.Position.Column)}
 }
 
+// convertSyntaxError converts an error of the YAML library to an [*Error].
 func syntaxError(err error) error {
 	var y yaml.Error
 	if errors.As(err, &y) {
@@ -170,11 +171,15 @@ func syntaxError(err error) error {
 // A converter turns the YAML library's syntax tree into a tree of [Node]. It replaces each alias with a copy of the
 // anchored value.
 type converter struct {
-	unmask                  func(string) string
-	anchors                 map[string]*Node
-	aliasValues, aliasBytes int // values and bytes that all aliases have expanded to so far
+	// unmask restores the punctuation of variable references; see [maskReferences].
+	unmask func(string) string
+	// anchors maps the name of each YAML anchor seen so far to its value.
+	anchors map[string]*Node
+	// expandedValues and expandedBytes count the values and bytes that all aliases have expanded to so far.
+	aliasValues, aliasBytes int
 }
 
+// convert converts the syntax node a, which is nested depth levels deep, to a [Node].
 func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 	if depth > maxDepth {
 		return nil, &Error{At: positionOf(a.GetToken()), Msg: fmt.Sprintf("nested deeper than %d levels", maxDepth)}
@@ -262,6 +267,7 @@ func (c *converter) expandAlias(name string, at Position, depth int) (*Node, err
 	return n, nil
 }
 
+// fillMapping converts the entries of the mapping a and stores them in n. It expands merge keys (<<).
 func (c *converter) fillMapping(n *Node, a *ast.MappingNode, depth int) error {
 	n.Kind = Mapping
 	n.Flow = a.IsFlowStyle
@@ -297,7 +303,9 @@ func (c *converter) fillMapping(n *Node, a *ast.MappingNode, depth int) error {
 			n.Aliased = true
 		}
 	}
-	for _, m := range merged { // a mapping's own keys take precedence, then those of the earlier merge
+	// Add the entries of the merge keys (<<). The mapping's own keys take precedence, and an earlier merged mapping
+	// takes precedence over a later one.
+	for _, m := range merged {
 		if m.Kind != Mapping {
 			return &Error{At: m.At, Msg: "<< merges mappings, and this is " + m.Kind.String()}
 		}
