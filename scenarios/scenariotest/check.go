@@ -18,17 +18,18 @@ type options struct {
 	skipInconclusive bool
 }
 
-// Want makes [Check] require v instead of [Pass].
+// Want makes [Check] require the verdict v instead of [Pass].
 func Want(v Verdict) Option { return func(o *options) { o.want = v } }
 
-// Set overrides fields of the scenario, as in "seed=7" or "target.nodes=5".
+// Set makes [Check] override fields of the scenario. Each argument has the form PATH=VALUE, as in "seed=7" or
+// "target.nodes=5".
 func Set(fields ...string) Option { return func(o *options) { o.set = append(o.set, fields...) } }
 
 // SkipInconclusive makes [Check] skip the test after an inconclusive run, instead of failing it.
 func SkipInconclusive() Option { return func(o *options) { o.skipInconclusive = true } }
 
-// Check runs a scenario as [Run] does, and fails the test unless the verdict is [Pass] or, with the option [Want], the
-// wanted verdict.
+// Check runs a scenario as [Run] does, and fails the test unless the verdict is [Pass]. The option [Want] selects
+// another required verdict.
 func Check(t testing.TB, scenario string, opts ...Option) Result {
 	t.Helper()
 	o := newOptions(opts)

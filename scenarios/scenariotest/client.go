@@ -17,7 +17,7 @@ type Client interface {
 	Put(ctx context.Context, key, value string) error
 }
 
-// A Swapper is a [Client] that supports compare-and-swap, the operation cas.
+// A Swapper is a [Client] that supports compare-and-swap, which scenarios call cas.
 type Swapper interface {
 	// CAS writes value if the key holds expect. It returns what the key held before, or "" if the key was absent.
 	CAS(ctx context.Context, key, expect, value string) (previous string, swapped bool, err error)
@@ -33,12 +33,13 @@ type Deleter interface {
 	Delete(ctx context.Context, key string) error
 }
 
-// A Doer is a [Client] for any workload. Do receives every operation, in place of the other methods.
+// A Doer is a [Client] that handles the operations of any workload in one method. Do receives every operation, and the
+// other methods are not called.
 type Doer interface {
 	Do(ctx context.Context, req Request) (Reply, error)
 }
 
-// A Request is one operation, with the fields that a client program receives.
+// A Request is one operation that brownout asks a client to perform.
 type Request struct {
 	Op     string          `json:"op"`
 	Key    string          `json:"key"`
@@ -49,7 +50,7 @@ type Request struct {
 	Isolation string `json:"isolation,omitempty"` // the SQL isolation level of a transaction
 }
 
-// A Reply is the result of an operation that succeeded, with the fields that a client program returns.
+// A Reply is the result of an operation that succeeded.
 type Reply struct {
 	Result  *string         `json:"result,omitempty"`  // the value that a get or a cas found; nil for an absent key
 	Swapped bool            `json:"swapped,omitempty"` // whether a cas wrote its value
@@ -60,8 +61,8 @@ type Reply struct {
 // operation may have taken effect, or the checker may report a false violation. NotApplied returns nil if err is nil.
 func NotApplied(err error) error { return Redirect("", err) }
 
-// Redirect is like [NotApplied], for a node that replied with the leader's name or address. The operation is then sent
-// to that leader.
+// Redirect is like [NotApplied], for a node that rejected the operation and replied with the leader's name or address.
+// The operation is then sent to that leader.
 func Redirect(leader string, err error) error {
 	if err == nil {
 		return nil
@@ -72,7 +73,9 @@ func Redirect(leader string, err error) error {
 // A notAppliedError is the error of an operation that certainly did not take effect.
 type notAppliedError struct {
 	error
-	leader  string
+	// leader is the leader to which the node redirected the client, or "".
+	leader string
+	// aborted is true if the store rolled back a transaction after a conflict.
 	aborted bool
 }
 

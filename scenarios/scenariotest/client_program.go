@@ -15,18 +15,21 @@ import (
 // A dialer connects to the node at addr.
 type dialer func(ctx context.Context, addr string) (Client, error)
 
-// A clientProgram implements brownout's line protocol for client programs on top of a registered [Client].
+// A clientProgram adapts a registered Go [Client] to the protocol that brownout uses with external client programs: one
+// line of JSON for each request and for each reply.
 type clientProgram struct {
 	dial    dialer
 	clients map[string]Client // open clients, by node address
 }
 
+// A requestLine is one request of the client program protocol, with the node's address and the timeout.
 type requestLine struct {
 	Request
 	Addr      string `json:"addr"`
 	TimeoutMS int64  `json:"timeout_ms"`
 }
 
+// A replyLine is one reply of the client program protocol.
 type replyLine struct {
 	Outcome history.Outcome `json:"outcome"`
 	Reply
@@ -34,8 +37,8 @@ type replyLine struct {
 	Error  string `json:"error,omitempty"`
 }
 
-// errNoMethod means that the client does not implement an operation. It ends the client program, so that the run
-// attributes the failure to the client and not to the store.
+// errUnsupportedOperation means that the client does not implement an operation. It ends the client program, so that
+// the run attributes the failure to the client and not to the store.
 var errNoMethod = errors.New("add its method to the Go client, or remove it from workload.mix")
 
 // serveClient reads JSON requests from in and writes a reply for each to out, until in ends.
@@ -76,6 +79,7 @@ func toReplyLine(reply Reply, err error) replyLine {
 	return replyLine{Outcome: history.Unknown, Error: err.Error()}
 }
 
+// execute performs one request. It first connects to the node if there is no open client for the node's address.
 func (p clientProgram) call(req requestLine) (Reply, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(req.TimeoutMS)*time.Millisecond)
 	defer cancel()
@@ -125,7 +129,8 @@ func dispatch(ctx context.Context, c Client, req Request) (Reply, error) {
 			return Reply{}, a.Append(ctx, req.Key, req.Value)
 		}
 	case history.Delete:
-		if req.Value != "" { // the workload deletes by writing a tombstone
+		// A delete request with a value means that the workload deletes by writing that value as a tombstone.
+		if req.Value != "" {
 			return Reply{}, c.Put(ctx, req.Key, req.Value)
 		}
 		if d, ok := c.(Deleter); ok {
@@ -135,6 +140,7 @@ func dispatch(ctx context.Context, c Client, req Request) (Reply, error) {
 	return Reply{}, fmt.Errorf("%T does not support %s: %w", c, req.Op, errNoMethod)
 }
 
+// pointerIfFound returns a pointer to value, or nil if found is false.
 func valueIf(found bool, value string) *string {
 	if !found {
 		return nil

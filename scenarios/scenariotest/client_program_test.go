@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A fakeClient returns a canned result that depends on the key.
+// A fakeClient returns fixed results that depend on the key. closeCount counts the calls of Close.
 type fakeClient struct{ closed *int }
 
 func (fakeClient) Get(_ context.Context, key string) (string, bool, error) {

@@ -21,6 +21,7 @@ type Queuer interface {
 	Ack(ctx context.Context, name string, ids []string, requeue bool) error
 }
 
+// callQueuer decodes a queue operation from req and calls the matching method of q.
 func callQueuer(ctx context.Context, q Queuer, req Request) (Reply, error) {
 	kind := history.Kind(req.Op)
 	if kind == queue.Enqueue {

@@ -9,7 +9,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// The first argument of the test binary when it runs as a registered client or server.
+// Values of the test binary's first argument that make it run as a registered client or server instead of running
+// tests.
 const (
 	clientRole = "scenariotest-client"
 	serverRole = "scenariotest-server"
@@ -24,7 +25,7 @@ var (
 // RegisterClient lets a scenario use a Go client, with "client: NAME". Call it in TestMain, before [Main].
 //
 // Each client of the load is a process of its own, which calls dial with the host and port of each node that it uses.
-// ctx bounds only the call of dial.
+// ctx applies only to the call of dial, not to the returned client.
 func RegisterClient[C Client](name string, dial func(ctx context.Context, addr string) (C, error)) {
 	panicIfMainCalled()
 	clients[name] = func(ctx context.Context, addr string) (Client, error) { return dial(ctx, addr) }
@@ -52,7 +53,8 @@ func runRegistered(argv []string) (code int, ok bool) {
 	switch name := argv[2]; {
 	case argv[1] == clientRole && clients[name] != nil:
 		replies := os.Stdout
-		os.Stdout = os.Stderr // keep the client's output out of the protocol; stderr goes to load.log
+		// Keep the client's own output out of the protocol stream. Standard error goes to the run's load.log.
+		os.Stdout = os.Stderr
 		err = serveClient(clients[name], os.Stdin, replies)
 	case argv[1] == serverRole && servers[name] != nil:
 		err = servers[name](argv[3:])
@@ -66,7 +68,8 @@ func runRegistered(argv []string) (code int, ok bool) {
 	return 0, true
 }
 
-// bindRegistered replaces the registered names in a target's commands with invocations of the test binary.
+// substituteRegisteredCommands replaces the names of registered clients and servers in the target's commands with
+// invocations of the test binary.
 func bindRegistered(t plan.Target) error {
 	self, err := os.Executable()
 	if err != nil {

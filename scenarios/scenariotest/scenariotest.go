@@ -76,7 +76,8 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	if err := bindRegistered(p.Target); err != nil {
 		t.Fatal(err)
 	}
-	// Unlike needs.Root itself, this copy does not skip under -short; the caller decides that.
+	// Require root. Unlike needs.Root itself, this copy of it does not skip the test under -short; the caller decides
+	// that.
 	needs.Host(t, needs.Need{Name: needs.Root.Name, Check: needs.Root.Check})
 	id := runner.NewID(p.Scenario)
 	dir := filepath.Join(t.ArtifactDir(), id)

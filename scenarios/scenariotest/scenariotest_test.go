@@ -35,7 +35,7 @@ func TestDocExampleRunsInAnotherModule(t *testing.T) {
 	}
 	dir := t.TempDir()
 	files := map[string][]byte{"store_test.go": found[1]}
-	// copy these files, because go mod tidy would need the module proxy
+	// Copy go.mod and go.sum, because generating them with go mod tidy would need the module proxy.
 	for _, name := range []string{"go.mod", "go.sum"} {
 		if files[name], err = os.ReadFile(filepath.Join(repoRoot, name)); err != nil {
 			t.Fatal(err)
@@ -64,8 +64,10 @@ func TestDocExampleRunsInAnotherModule(t *testing.T) {
 	}
 	command("go", "mod", "edit", "-module", "example.com/store", "-require", "brownout@v0.0.0", "-replace",
 		"brownout="+repoRoot)
-	command("go", "list", "-test", "-deps", ".") // all imports resolve, and none is internal
-	// Go compiles a replaced module again, which takes minutes. A build from the checkout uses the cache.
+	// Check that all imports resolve, and that the example imports no internal package.
+	command("go", "list", "-test", "-deps", ".")
+	// Build from the repository's directory, which uses the build cache. In the new module, Go would compile the
+	// replaced module again, which takes minutes.
 	command("go", "-C", repoRoot, "test", "-c", "-vet=off", "-o", filepath.Join(dir, "store.test"),
 		filepath.Join(dir, "store.go"), filepath.Join(dir, "store_test.go"), filepath.Join(dir, "twins_test.go"))
 	if os.Geteuid() != 0 {
@@ -76,7 +78,8 @@ func TestDocExampleRunsInAnotherModule(t *testing.T) {
 		return
 	}
 	checkWithAndWithoutFsync(t, dir)
-	for _, path := range []string{dir, filepath.Dir(dir)} { // only their owner can access test directories
+	// Let the unprivileged user enter the test's directories, which by default only their owner can access.
+	for _, path := range []string{dir, filepath.Dir(dir)} {
 		if err := os.Chmod(path, 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -98,7 +101,7 @@ func checkWithAndWithoutFsync(t *testing.T, dir string) {
 		t.Errorf("a store without fsync passed:\n%s", out)
 	}
 	for _, want := range []string{
-		`--- (PASS|SKIP): TestTwinCorrect`, // a busy host makes the run inconclusive
+		`--- (PASS|SKIP): TestTwinCorrect`, // SKIP is allowed, because a busy host makes the run inconclusive
 		`--- FAIL: TestTwinBroken`,
 		`the verdict is violation, want pass: .*lost`,
 		`go test -artifacts keeps it`,

@@ -25,7 +25,8 @@ func load(scenario string, set []string) (*scenarios.Scenario, []byte, error) {
 	return nil, nil, err
 }
 
-// dedent removes the leading tabs that text has as an indented Go literal, since YAML does not allow tabs.
+// dedent removes the common leading tabs of an indented Go string literal, since YAML does not allow tabs for
+// indentation.
 func dedent(text string) string {
 	first := strings.TrimLeft(text, "\r\n")
 	indent := strings.TrimSuffix(first, strings.TrimLeft(first, "\t"))
@@ -36,7 +37,8 @@ func dedent(text string) string {
 	return b.String()
 }
 
-// findLiteral returns the Go file of the tested package that holds text, and the number of lines before the text.
+// findLiteral searches the Go files in the current directory for text. It returns the first file that contains text,
+// and the number of lines before the text. file is "" if no file contains it.
 func findLiteral(text string) (file string, linesBefore int) {
 	files, _ := filepath.Glob("*.go") // Glob fails only for a malformed pattern
 	for _, file := range files {

@@ -8,14 +8,15 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A Transactor is a [Client] that supports the txn workload.
+// A Transactor is a [Client] that supports the txn workload, whose transactions read lists and append to them.
 type Transactor interface {
 	// Transact runs the steps in one transaction and commits it. It returns one list for each read, in order.
 	// isolation is the scenario's workload.isolation, such as "repeatable read".
 	Transact(ctx context.Context, isolation string, steps []Step) (reads [][]int64, err error)
 }
 
-// A Step reads the list at Key, which is empty at first, or appends Value to it.
+// A Step is one step of a transaction. If Append is true, it appends Value to the list at Key. Otherwise it reads that
+// list. Every list is empty at first.
 type Step struct {
 	Append bool
 	Key    string
@@ -31,6 +32,7 @@ func Aborted(err error) error {
 	return &notAppliedError{error: err, aborted: true}
 }
 
+// callTransactor decodes the steps of a transaction from req and runs them with t.
 func transact(ctx context.Context, t Transactor, req Request) (Reply, error) {
 	var txn payload.Transaction
 	if err := json.Unmarshal(req.Data, &txn); err != nil {
