@@ -6,7 +6,7 @@ import (
 )
 
 // The test writes the parameters that ActionParams returns back into a timeline, and expects to get the same actions.
-func TestActionParams(t *testing.T) {
+func TestActionParamsRoundTripThroughYAML(t *testing.T) {
 	s, source, err := Load(Hunted, []string{`timeline={baseline: 1s, actions: [{at: 0s, store.snapshot: {}}, ` +
 		`{at: 1s, node.restart: {on: n1, pause: 1s, config: {election: 2s}}}, ` +
 		`{at: 2s, exec: {command: "echo 'a, b'"}}]}`})

@@ -25,7 +25,7 @@ type Action = Fix
 
 // actionsSpec returns the spec that decodes the list timeline.actions into t.Actions.
 func actionsSpec(t *Timeline) *spec {
-	return &spec{doc: "operator actions; they run one at a time", maxItems: maxActions, item: func(int) *spec {
+	return &spec{doc: "operator actions; they run one at a time", maxItems: maxActions, itemSpec: func(int) *spec {
 		t.Actions = append(t.Actions, Action{})
 		a := &t.Actions[len(t.Actions)-1]
 		return fixOrActionSpec("action", plan.ActionKinds, a,
@@ -82,7 +82,7 @@ func targetActionsSpec(t *Target) *spec {
 			doc:    k.Doc,
 			fields: commandFields(k.Name, true, func() *plan.Commands { return t.Actions[k.Name] }),
 		}
-		action.leaf = action.fields[0].spec.leaf
+		action.scalar = action.fields[0].spec.scalar
 		action.beforeDecode = func(*yamldoc.Node) {
 			if t.Actions == nil {
 				t.Actions = map[string]*plan.Commands{}
@@ -95,7 +95,7 @@ func targetActionsSpec(t *Target) *spec {
 }
 
 // actionLength returns the planned duration of an action: f.For, or the default if f.For is 0.
-func (f Fix) length() time.Duration { return cmp.Or(f.For, plan.ActionLength) }
+func (f Fix) actionLength() time.Duration { return cmp.Or(f.For, plan.ActionLength) }
 
 // resolveActions converts the timeline's actions to their plan form, and adds their repetitions. The times in the
 // result count from the start of the run.
@@ -103,14 +103,14 @@ func (s *Scenario) resolveActions(baselineEnd time.Duration) (out []plan.Action)
 	for i := range s.Timeline.Actions {
 		a := s.resolveFix(&s.Timeline.Actions[i], baselineEnd)
 		a.ID = plan.ActionID(i)
-		a.For = s.Timeline.Actions[i].length()
+		a.For = s.Timeline.Actions[i].actionLength()
 		out = append(out, a)
 	}
 	perRepetition := len(out)
 	out = repeatEntries(out, s.Timeline.repetitions(), func(a *plan.Action) (*string, *time.Duration, *time.Duration) {
 		return &a.ID, &a.At, new(time.Duration)
 	})
-	added := s.newNodes()
+	added := s.addedNodeNames()
 	for i := perRepetition; i < len(out); i++ {
 		if added[&s.Timeline.Actions[i%perRepetition]] != "" {
 			out[i].On = "" // the first repetition has added the new node, so later ones re-add a removed node
@@ -132,7 +132,7 @@ func (t *Timeline) actionsAndFixes() (all []*Fix) {
 
 // layoutWithAddedNodes returns the target's nodes, including the nodes that the timeline adds. added maps each
 // member.add action that creates a node to the name of that node.
-func (s *Scenario) layout() (nodes plan.Layout, added map[*Fix]string) {
+func (s *Scenario) layoutWithAddedNodes() (nodes plan.Layout, added map[*Fix]string) {
 	t := s.Target.toPlan()
 	nodes = t.Layout()
 	added = map[*Fix]string{}
@@ -149,40 +149,40 @@ func (s *Scenario) layout() (nodes plan.Layout, added map[*Fix]string) {
 }
 
 // addedNodeNames maps each member.add action that creates a node to the name of that node.
-func (s *Scenario) newNodes() map[*Fix]string {
-	_, added := s.layout()
+func (s *Scenario) addedNodeNames() map[*Fix]string {
+	_, added := s.layoutWithAddedNodes()
 	return added
 }
 
 // selectorCluster returns the description of the cluster against which the timeline's node selectors are validated. It
 // includes the nodes that the timeline adds.
 func (s *Scenario) selectorCluster() selector.Cluster {
-	nodes, _ := s.layout()
+	nodes, _ := s.layoutWithAddedNodes()
 	return selector.Cluster{Nodes: nodes, Shards: s.Target.toPlan().Shards()}
 }
 
-// actionProblems validates timeline.actions and target.actions.
-func (s *Scenario) actionProblems() (out []problem) {
+// validateActions validates timeline.actions and target.actions.
+func (s *Scenario) validateActions() (out []problem) {
 	for i := range s.Timeline.Actions {
 		a, path := &s.Timeline.Actions[i], fmt.Sprintf("timeline.actions[%d]", i)
-		found := checkTimeRange("at", a.At, maxRunLength)
+		found := checkTimeRange("at", a.At, maxRunDuration)
 		if k, ok := plan.ActionNamed(a.Kind); ok {
-			found = slices.Concat(found, checkTimeRange("for", a.For, maxRunLength), s.validateFixParams(a, k))
+			found = slices.Concat(found, checkTimeRange("for", a.For, maxRunDuration), s.validateFixParams(a, k))
 		} else {
-			hint := nearest.Hint(a.Kind, namesOf(plan.ActionKinds))
+			hint := nearest.Hint(a.Kind, kindNames(plan.ActionKinds))
 			found = append(found, problem{msg: fmt.Sprintf("unknown action %q", a.Kind), hint: hint})
 		}
-		out = append(out, prefixPaths(path, found)...)
+		out = append(out, prefixProblemPaths(path, found)...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Target.Actions)) {
-		out = append(out, prefixPaths(joinPath("target.actions", name),
+		out = append(out, prefixProblemPaths(joinPath("target.actions", name),
 			s.validateCommands(name, s.Target.Actions[name]))...)
 	}
 	return out
 }
 
 // prefixProblemPaths prepends path to the field path of each problem, in place, and returns problems.
-func prefixPaths(path string, problems []problem) []problem {
+func prefixProblemPaths(path string, problems []problem) []problem {
 	for i, p := range problems {
 		problems[i].path = strings.TrimSuffix(joinPath(path, p.path), ".")
 	}
@@ -229,22 +229,22 @@ func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 	if k.Name == plan.Exec && (f.Commands == nil || len(f.Commands.Run) == 0) {
 		reject("command", "write command: COMMAND", "exec has no command")
 	}
-	return slices.Concat(out, s.validateCommands(k.Name, f.Commands), s.validateMembers(f, on))
+	return slices.Concat(out, s.validateCommands(k.Name, f.Commands), s.validateMembership(f, on))
 }
 
 // validateMembership checks an action against the cluster membership that results from the earlier actions and fixes.
 // on is the action's node selector.
-func (s *Scenario) validateMembers(f *Fix, on string) []problem {
+func (s *Scenario) validateMembership(f *Fix, on string) []problem {
 	reject := func(name, hint, format string, a ...any) []problem {
-		return []problem{{path: name, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: clusterPaths}}
+		return []problem{{path: name, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: clusterFieldPaths}}
 	}
-	added := s.newNodes()
-	in := s.selectorCluster()
-	setOf := func(f *Fix) string {
-		nodes := in.Nodes.Candidates(selector.Parse(cmp.Or(f.On, added[f], selector.Leader)))
+	added := s.addedNodeNames()
+	cluster := s.selectorCluster()
+	replicaSetOf := func(f *Fix) string {
+		nodes := cluster.Nodes.Candidates(selector.Parse(cmp.Or(f.On, added[f], selector.Leader)))
 		return append(nodes, plan.Node{})[0].Set
 	}
-	peers := in.Nodes.InSet(setOf(f))
+	peers := cluster.Nodes.InSet(replicaSetOf(f))
 	members := len(peers.Replicas())
 	maybeRemoved := false
 	addedLater := map[string]bool{}
@@ -253,7 +253,7 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 		switch from := selector.Parse(cmp.Or(o.On, selector.Follower)); {
 		case i >= slices.Index(all, f):
 			addedLater[added[o]] = o != f
-		case setOf(o) != setOf(f):
+		case replicaSetOf(o) != replicaSetOf(f):
 		case o.Kind == plan.MemberAdd:
 			members++
 		case o.Kind == plan.MemberRemove:
@@ -270,20 +270,20 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 		}
 	}
 	isNode := func(name string) bool {
-		_, ok := in.Nodes.Find(name)
+		_, ok := cluster.Nodes.Find(name)
 		return ok
 	}
 	switch f.Kind {
 	case plan.LeaderMove:
 		other := peers.Where(func(n plan.Node) bool { return n.Name != cmp.Or(f.On, peers.Example(0)) }).Example(0)
 		switch {
-		case !in.Nodes.HasLeader():
+		case !cluster.Nodes.HasLeader():
 			return reject("", "set target.leader", "brownout cannot determine this program's leader")
 		case members == 1:
 			return reject("", "increase target.nodes", "a single node cannot transfer leadership")
 		case to == "":
-		case in.CheckNode(to) != nil:
-			return reject("to", "write to: "+other, "%v", in.CheckNode(to))
+		case cluster.CheckNode(to) != nil:
+			return reject("to", "write to: "+other, "%v", cluster.CheckNode(to))
 		case !isNode(to):
 			return reject("to", "write to: "+other, "%q is not a node name", to)
 		case peers.Named(to) == nil:
@@ -298,7 +298,7 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 	case plan.MemberAdd:
 		const hint = "name a node that an earlier member.remove removes"
 		// A cache node does not count toward maxNodes.
-		counted := in.Nodes.Where(func(n plan.Node) bool { return n.Serves || !n.Shorthand })
+		counted := cluster.Nodes.Where(func(n plan.Node) bool { return n.Serves || !n.Shorthand })
 		switch {
 		case (added[f] != "" || on == "") && len(counted) > maxNodes:
 			return reject("", hint, "a cluster has at most %d nodes, removed ones included", maxNodes)
@@ -322,7 +322,7 @@ func (s *Scenario) validateCommands(kind string, c *plan.Commands) (out []proble
 	if c == nil || len(places) == 0 {
 		return nil
 	}
-	for _, name := range s.newNodes() {
+	for _, name := range s.addedNodeNames() {
 		places = append(places, program.Place{Name: name, Group: places[0].Group})
 	}
 	if c.Verify == nil && (kind == plan.MemberRemove || strings.HasPrefix(kind, "store.")) {
@@ -336,7 +336,7 @@ func (s *Scenario) validateCommands(kind string, c *plan.Commands) (out []proble
 	}
 	for _, text := range slices.Concat(c.Run, c.Verify, c.Node, slices.Sorted(maps.Values(c.Env))) {
 		if _, err := program.Expand(program.About(text, places[0].Name), 0, places); err != nil {
-			out = append(out, problemAt("", err, clusterPaths...))
+			out = append(out, problemAt("", err, clusterFieldPaths...))
 		}
 	}
 	return out

@@ -14,7 +14,7 @@ import (
 var issueScenarioPattern = regexp.MustCompile(`^sentinel-|^redis-lock-|^(etcd|nats|redis)-\d+(-[a-z]+)?$` +
 	`|^(galera|mariadb|postgresql)-|^(etcd|redis|zookeeper)-(directory|first|zeros)-|^nats-(new|endless)-`)
 
-func TestBuiltInScenariosResolveAndFollowConventions(t *testing.T) {
+func TestBuiltInScenariosAreValidShortAndDocumented(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -32,29 +32,29 @@ func TestBuiltInScenariosResolveAndFollowConventions(t *testing.T) {
 			len(s.Timeline.entries()) == 0 {
 			t.Errorf("%s: name %q, file %q, summary %q, kinds %v", e.Name, s.Name, s.File, e.Summary, e.Kinds)
 		}
-		p, err := resolve(s, s.Seed, "v0", noOps)
+		p, err := resolve(s, s.Seed, "v0", describeNoOps)
 		if err != nil {
 			t.Errorf("%s: %v", e.Name, err)
 			continue
 		}
-		longest := 25 * time.Second
+		maxDuration := 25 * time.Second
 		if e.Name == "quickstart" || e.Name == "everything" {
-			longest = 35 * time.Second
+			maxDuration = 35 * time.Second
 		}
-		musts := []string{"linearizable", "no acknowledged write is lost", "recover"}
+		requiredExpectations := []string{"linearizable", "no acknowledged write is lost", "recover"}
 		// A scenario that reproduces a known issue needs a specific version of the store, and relies on the checks of
 		// its workload. It may take longer, and need not have the standard expectations.
 		if issueScenarioPattern.MatchString(e.Name) {
-			longest, musts = time.Minute, nil
+			maxDuration, requiredExpectations = time.Minute, nil
 		}
-		if end := p.Phases[len(p.Phases)-1].End; end > longest {
+		if end := p.Phases[len(p.Phases)-1].End; end > maxDuration {
 			t.Errorf("%s takes %v", e.Name, end)
 		}
-		for _, must := range musts {
+		for _, required := range requiredExpectations {
 			if !slices.ContainsFunc(s.Expect, func(x Expectation) bool {
-				return strings.HasPrefix(strings.TrimPrefix(x.Text, "time_to_"), must)
+				return strings.HasPrefix(strings.TrimPrefix(x.Text, "time_to_"), required)
 			}) {
-				t.Errorf("%s does not expect %q", e.Name, must)
+				t.Errorf("%s does not expect %q", e.Name, required)
 			}
 		}
 		// Read the original file, because Load drops the comments of a scenario that extends another scenario.
@@ -69,7 +69,7 @@ func TestBuiltInScenariosResolveAndFollowConventions(t *testing.T) {
 // scenario may also have a process.restart, which exposes the nodes to that fault. The test also checks that a scenario
 // whose name ends in -leader or -follower selects nodes with that role.
 func TestEveryFaultKindHasABuiltInScenario(t *testing.T) {
-	shown := map[string]bool{}
+	covered := map[string]bool{}
 	for _, e := range List() {
 		s, _, err := Load(e.Name, nil)
 		if err != nil || len(s.Timeline.Faults) == 0 ||
@@ -77,7 +77,7 @@ func TestEveryFaultKindHasABuiltInScenario(t *testing.T) {
 			continue
 		}
 		f := s.Timeline.Faults[0]
-		shown[f.Kind] = true
+		covered[f.Kind] = true
 		for _, role := range []string{"leader", "follower"} {
 			if strings.HasSuffix(e.Name, "-"+role) &&
 				!strings.Contains(f.On+f.From+f.To+f.Split+f.Params.String("isolate"), role) {
@@ -86,7 +86,7 @@ func TestEveryFaultKindHasABuiltInScenario(t *testing.T) {
 		}
 	}
 	for _, k := range plan.Kinds {
-		if !shown[k.Name] {
+		if !covered[k.Name] {
 			t.Errorf("no scenario shows %s alone", k.Name)
 		}
 	}

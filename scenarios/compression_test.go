@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestParseWorkloadCompression(t *testing.T) {
+func TestCompressionRatioMustBeBetween1xAnd100x(t *testing.T) {
 	for text, want := range map[string]float64{
 		"": 1, "1x": 1, "2.5x": 2.5, "100x": 100, "0x": 0, "0.5x": 0, "101x": 0, "50%": 0, "NaNx": 0,
 	} {

@@ -20,11 +20,11 @@ type spec struct {
 	oneOf     []string // names of the fields of which a mapping must have exactly one
 	oneOfNoun string   // what error messages call a field of oneOf, such as "fault"
 	// oneOfCheckedByValidation is like oneOf, but validation enforces the rule instead of the decoder.
-	validatedOneOf []string
-	item           func(i int) *spec // returns the spec of item i, if the value may be a list
-	maxItems       int               // maximum number of items in a list
+	oneOfCheckedByValidation []string
+	itemSpec                 func(i int) *spec // returns the spec of item i, if the value may be a list
+	maxItems                 int               // maximum number of items in a list
 	// scalar parses the value if it is a scalar. If fields is also set, a scalar is a shorthand for the mapping.
-	leaf         *leaf
+	scalar       *scalarSpec
 	beforeDecode func(n *yamldoc.Node) // optional hook that is called before the YAML node is decoded
 	// afterDecode is an optional hook that is called after a mapping is decoded, to process values that depend on
 	// several fields. On an error it returns the name of the invalid field.
@@ -32,12 +32,12 @@ type spec struct {
 	// rejectedKeys maps keys that users often write, but that are not fields of this mapping, to their error messages.
 	rejectedKeys map[string]string
 	// specForKey returns the spec of the value under key, for a mapping whose keys the user chooses.
-	valueForKey func(key string) *spec
+	specForKey func(key string) *spec
 	// extraSchemaForms lists alternative specs that only the JSON schema uses. The schema accepts all of them, because
 	// it cannot know which alternative applies.
-	otherForms []*spec
+	extraSchemaForms []*spec
 	// optionalWithField names a sibling field. If the sibling is present, this required field may be omitted.
-	optionalWith string
+	optionalWithField string
 
 	keyCorrections map[string][]correction // corrections to try for each key of rejectedKeys
 
@@ -45,7 +45,7 @@ type spec struct {
 	ignoreCase       bool // whether the field names of this mapping may be in any letter case
 	// absenceCheckedByValidation marks a required field whose absence is reported by validation instead of the decoder.
 	// Validation can suggest a value that fits the target.
-	validatedLater bool
+	absenceCheckedByValidation bool
 }
 
 // A field is a named member of a mapping.
@@ -56,7 +56,7 @@ type field struct {
 }
 
 // A scalarSpec describes a scalar YAML value and how to parse it.
-type leaf struct {
+type scalarSpec struct {
 	// example is a valid value, which is shown in hints and in the JSON schema.
 	example  string
 	enum     []string // allowed values; empty if the value is not an enumeration
@@ -75,7 +75,7 @@ type leaf struct {
 }
 
 // findField returns the field with the given name, or nil if s has no such field.
-func (s *spec) field(name string) *field {
+func (s *spec) findField(name string) *field {
 	for i := range s.fields {
 		if s.fields[i].name == name {
 			return &s.fields[i]
@@ -93,15 +93,15 @@ func (s *spec) fieldNames() []string {
 }
 
 // describeExpected returns a description of the content that s allows, for error messages.
-func (s *spec) expected() string {
+func (s *spec) describeExpected() string {
 	switch {
-	case s.leaf != nil && len(s.fields) > 0:
-		return s.leaf.example + " or fields: " + strings.Join(s.fieldNames(), ", ")
-	case s.leaf != nil:
-		return s.leaf.example
-	case s.item != nil:
+	case s.scalar != nil && len(s.fields) > 0:
+		return s.scalar.example + " or fields: " + strings.Join(s.fieldNames(), ", ")
+	case s.scalar != nil:
+		return s.scalar.example
+	case s.itemSpec != nil:
 		return "a list"
-	case s.valueForKey != nil:
+	case s.specForKey != nil:
 		return "a mapping of names to values"
 	}
 	return "fields: " + strings.Join(s.fieldNames(), ", ")
@@ -109,7 +109,7 @@ func (s *spec) expected() string {
 
 // A sourceSpan is the position of a YAML node in the file, and the node's width in characters.
 type sourceSpan struct {
-	at    yamldoc.Position
+	pos   yamldoc.Position
 	width int
 }
 
@@ -119,10 +119,10 @@ type decoder struct {
 	spans map[string]sourceSpan
 	// failedPaths lists the paths that could not be decoded. Validation errors that depend on these paths are not
 	// reported.
-	failed      []string
-	errs        []*Error
-	corrections map[string]correctionSet // candidate corrections, by the path of the error
-	enclosing   []mappingRef             // mappings around the node that is being decoded, outermost first
+	failedPaths       []string
+	errs              []*Error
+	corrections       map[string]correctionSet // candidate corrections, by the path of the error
+	enclosingMappings []mappingRef             // mappings around the node that is being decoded, outermost first
 }
 
 // A mappingRef identifies a mapping of the scenario by its spec and its path.
@@ -133,23 +133,23 @@ type mappingRef struct {
 }
 
 // addError records an error at the given position, and adds path to d.failedPaths. It returns the new error.
-func (d *decoder) fail(path string, at yamldoc.Position, width int, msg, hint string) *Error {
+func (d *decoder) addError(path string, at yamldoc.Position, width int, msg, hint string) *Error {
 	e := &Error{Path: path, Line: at.Line, Col: at.Col, Width: width, Msg: msg, Hint: hint}
-	d.failed = append(d.failed, path)
+	d.failedPaths = append(d.failedPaths, path)
 	d.errs = append(d.errs, e)
 	return e
 }
 
 // decodeFailed reports whether path, one of its ancestors or one of its descendants could not be decoded.
 func (d *decoder) decodeFailed(path string) bool {
-	return slices.ContainsFunc(d.failed,
-		func(f string) bool { return f == path || isUnder(f, path) || isUnder(path, f) })
+	return slices.ContainsFunc(d.failedPaths,
+		func(f string) bool { return f == path || isDescendantPath(f, path) || isDescendantPath(path, f) })
 }
 
 // isDescendantPath reports whether path is below the path ancestor, as a.b and a[0] are below a.
-func isUnder(path, top string) bool {
-	rest, ok := strings.CutPrefix(path, top)
-	return ok && (top == "" || strings.HasPrefix(rest, ".") || strings.HasPrefix(rest, "["))
+func isDescendantPath(path, ancestor string) bool {
+	rest, ok := strings.CutPrefix(path, ancestor)
+	return ok && (ancestor == "" || strings.HasPrefix(rest, ".") || strings.HasPrefix(rest, "["))
 }
 
 // joinPath appends a field's name to a path.
@@ -168,42 +168,42 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 	}
 	text := n.Text
 	isText := n.Kind == yamldoc.Scalar
-	if s.leaf != nil {
-		text, isText = joinList(n, s.leaf.separators)
+	if s.scalar != nil {
+		text, isText = joinList(n, s.scalar.separators)
 	}
 	switch {
 	case n.Kind == yamldoc.Null:
-		d.fail(path, n.At, 1, lastName(path)+" is empty", "write "+s.expected())
+		d.addError(path, n.At, 1, lastFieldName(path)+" is empty", "write "+s.describeExpected())
 	case n.Kind == yamldoc.Mapping && len(s.fields) > 0:
 		before := len(d.errs)
 		d.decodeMapping(n, s, path)
 		if s.afterDecode != nil {
 			d.runAfterDecode(s, path, len(d.errs) == before)
 		}
-	case n.Kind == yamldoc.Mapping && s.valueForKey != nil:
+	case n.Kind == yamldoc.Mapping && s.specForKey != nil:
 		for _, e := range n.Keys {
-			d.decode(e.Value, s.valueForKey(e.Key), joinPath(path, e.Key))
+			d.decode(e.Value, s.specForKey(e.Key), joinPath(path, e.Key))
 		}
-	case n.Kind == yamldoc.List && s.item != nil:
+	case n.Kind == yamldoc.List && s.itemSpec != nil:
 		d.decodeList(n, s, path)
-	case isText && s.leaf != nil:
-		if err := s.leaf.parse(text); err != nil {
+	case isText && s.scalar != nil:
+		if err := s.scalar.parse(text); err != nil {
 			p := problemAt(path, err)
-			d.fail(path, n.At, n.Width(), p.msg, p.hint).suggestion = p.suggestion
+			d.addError(path, n.At, n.Width(), p.msg, p.hint).suggestion = p.suggestion
 			// The allowed words are only shorthands for a mapping, so the user may have meant the value for one of the
 			// mapping's fields.
-			if s.leaf.enum != nil {
+			if s.scalar.enum != nil {
 				d.offerShapeCorrections(n, s, path)
 			}
 		}
 	default:
 		hint := ""
-		if n.Kind == yamldoc.Mapping && s.leaf != nil && n.Flow {
+		if n.Kind == yamldoc.Mapping && s.scalar != nil && n.Flow {
 			hint = "quote text that starts with {"
-		} else if n.Kind == yamldoc.Mapping && s.leaf != nil && len(n.Keys) == 1 {
+		} else if n.Kind == yamldoc.Mapping && s.scalar != nil && len(n.Keys) == 1 {
 			hint = "quote text that contains a colon"
 		}
-		d.fail(path, n.At, n.Width(), fmt.Sprintf("%s is %s; expected %s", lastName(path), n.Kind, s.expected()), hint)
+		d.addError(path, n.At, n.Width(), fmt.Sprintf("%s is %s; expected %s", lastFieldName(path), n.Kind, s.describeExpected()), hint)
 		d.offerShapeCorrections(n, s, path)
 	}
 }
@@ -217,18 +217,18 @@ func (d *decoder) runAfterDecode(s *spec, path string, fieldsValid bool) {
 	}
 	p := problemAt(joinPath(path, name), err)
 	if m := d.spanOf(p.path); fieldsValid {
-		d.fail(p.path, m.at, m.width, p.msg, p.hint).suggestion = p.suggestion
+		d.addError(p.path, m.pos, m.width, p.msg, p.hint).suggestion = p.suggestion
 	} else {
-		d.failed = append(d.failed, p.path)
+		d.failedPaths = append(d.failedPaths, p.path)
 	}
 }
 
 // lastFieldName returns the last field name of a path, for error messages.
-func lastName(path string) string {
+func lastFieldName(path string) string {
 	if path == "" {
 		return "the scenario"
 	}
-	for _, kind := range slices.Concat(faultKindNames(), fixNames()) { // the names of fault and fix kinds contain a dot
+	for _, kind := range slices.Concat(faultKindNames(), fixKindNames()) { // the names of fault and fix kinds contain a dot
 		if strings.HasSuffix(path, "."+kind) {
 			return kind
 		}
@@ -240,14 +240,14 @@ func lastName(path string) string {
 }
 
 // parse parses text and stores the value.
-func (l *leaf) parse(text string) error {
+func (l *scalarSpec) parse(text string) error {
 	if l.normalize != nil {
 		text = l.normalize(text)
 	}
 	if word, ok := matchEnum(text, l.enum); ok {
 		text = word
 	} else if len(l.enum) > 0 {
-		return unknownWord(fmt.Sprintf("%q is not one of %s", text, strings.Join(l.enum, ", ")), text, l.enum, "")
+		return newUnknownWordProblem(fmt.Sprintf("%q is not one of %s", text, strings.Join(l.enum, ", ")), text, l.enum, "")
 	}
 	err := l.set(text)
 	if e, ok := errors.AsType[*quantity.UnitError](err); ok {
@@ -264,22 +264,22 @@ func (h *hintedError) Error() string { return h.msg }
 
 // decodeMapping decodes the entries of the mapping n, and records errors for unknown, duplicate and missing fields.
 func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
-	d.enclosing = append(d.enclosing, mappingRef{s, path, n})
-	defer func() { d.enclosing = d.enclosing[:len(d.enclosing)-1] }()
+	d.enclosingMappings = append(d.enclosingMappings, mappingRef{s, path, n})
+	defer func() { d.enclosingMappings = d.enclosingMappings[:len(d.enclosingMappings)-1] }()
 	for _, e := range n.Keys {
 		if in := s.siblingWithField(n, e.Key); in != "" {
 			// The user wrote the key one level too high. Do not also report it as missing from the nested mapping.
-			d.failed = append(d.failed, joinPath(joinPath(path, in), e.Key))
+			d.failedPaths = append(d.failedPaths, joinPath(joinPath(path, in), e.Key))
 		}
 	}
 	seen := map[string]yamldoc.Entry{}
 	for i, e := range n.Keys {
-		f := s.field(e.Key)
+		f := s.findField(e.Key)
 		if f == nil {
 			// Detect a value that YAML has split at an unquoted comma, as in {on: n1,n2}.
 			if i > 0 && n.Flow && e.Value.Kind == yamldoc.Null && n.Keys[i-1].Value.Kind == yamldoc.Scalar {
 				if prev := n.Keys[i-1]; !isSplitNumber(prev, e) {
-					d.fail(joinPath(path, e.Key), e.At, len([]rune(e.Key)),
+					d.addError(joinPath(path, e.Key), e.At, len([]rune(e.Key)),
 						fmt.Sprintf("an unquoted comma ends the value before %q", e.Key),
 						fmt.Sprintf("write %s: %q", prev.Key, prev.Value.Text+","+e.Key))
 				}
@@ -289,7 +289,7 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 			continue
 		}
 		if first, twice := seen[e.Key]; twice {
-			d.fail(joinPath(path, e.Key), e.At, len([]rune(e.Key)),
+			d.addError(joinPath(path, e.Key), e.At, len([]rune(e.Key)),
 				fmt.Sprintf("duplicate field %s; first defined on line %d", e.Key, first.At.Line),
 				"").Code = DuplicateField
 			continue
@@ -297,7 +297,7 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 		seen[e.Key] = e
 		if i := slices.IndexFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok && o != e.Key }); i >= 0 &&
 			slices.Contains(s.oneOf, e.Key) {
-			d.fail(joinPath(path, e.Key), e.At, len([]rune(e.Key)), fmt.Sprintf(
+			d.addError(joinPath(path, e.Key), e.At, len([]rune(e.Key)), fmt.Sprintf(
 				"both %s and %s in one entry; an entry defines one %s", e.Key, s.oneOf[i], s.oneOfNoun),
 				"write two entries")
 			continue
@@ -315,15 +315,15 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 		d.decode(e.Value, f.spec, joinPath(path, e.Key))
 	}
 	for _, f := range s.fields {
-		_, optional := seen[f.spec.optionalWith]
-		if _, ok := seen[f.name]; f.required && !f.spec.validatedLater && !ok && !optional &&
-			!slices.Contains(d.failed, joinPath(path, f.name)) {
+		_, optional := seen[f.spec.optionalWithField]
+		if _, ok := seen[f.name]; f.required && !f.spec.absenceCheckedByValidation && !ok && !optional &&
+			!slices.Contains(d.failedPaths, joinPath(path, f.name)) {
 			d.reportMissingField(n, f, path)
 		}
 	}
 	if len(s.oneOf) > 0 && !slices.ContainsFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok }) &&
 		!d.decodeFailed(path) {
-		d.fail(path, n.At, n.Width(), "no "+s.oneOfNoun+" in this entry", "add one of "+strings.Join(s.oneOf, ", "))
+		d.addError(path, n.At, n.Width(), "no "+s.oneOfNoun+" in this entry", "add one of "+strings.Join(s.oneOf, ", "))
 	}
 }
 
@@ -339,11 +339,11 @@ func isSplitNumber(e, next yamldoc.Entry) bool {
 // name of the nested mapping of n that has a field called key. It returns "" if key is a field of s, or if no nested
 // mapping has such a field.
 func (s *spec) siblingWithField(n *yamldoc.Node, key string) string {
-	if s.field(key) != nil {
+	if s.findField(key) != nil {
 		return ""
 	}
 	for _, sibling := range n.Keys {
-		if f := s.field(sibling.Key); f != nil && f.spec.field(key) != nil {
+		if f := s.findField(sibling.Key); f != nil && f.spec.findField(key) != nil {
 			return f.name
 		}
 	}
@@ -351,10 +351,10 @@ func (s *spec) siblingWithField(n *yamldoc.Node, key string) string {
 }
 
 // firstFieldNameAfter returns the first field name that follows prefix in path.
-func nextName(top, path string) string {
-	rest := strings.TrimPrefix(strings.TrimPrefix(path, top), ".")
-	for _, kind := range slices.Concat(faultKindNames(), fixNames()) { // the names of fault and fix kinds contain a dot
-		if rest == kind || isUnder(rest, kind) {
+func firstFieldNameAfter(prefix, path string) string {
+	rest := strings.TrimPrefix(strings.TrimPrefix(path, prefix), ".")
+	for _, kind := range slices.Concat(faultKindNames(), fixKindNames()) { // the names of fault and fix kinds contain a dot
+		if rest == kind || isDescendantPath(rest, kind) {
 			return kind
 		}
 	}
@@ -364,11 +364,11 @@ func nextName(top, path string) string {
 func (d *decoder) decodeList(n *yamldoc.Node, s *spec, path string) {
 	for i, item := range n.Items {
 		if i == s.maxItems {
-			d.fail(path, item.At, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.Items), lastName(path),
+			d.addError(path, item.At, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.Items), lastFieldName(path),
 				s.maxItems),
 				"")
 			return
 		}
-		d.decode(item, s.item(i), path+"["+strconv.Itoa(i)+"]")
+		d.decode(item, s.itemSpec(i), path+"["+strconv.Itoa(i)+"]")
 	}
 }

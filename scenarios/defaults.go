@@ -10,12 +10,12 @@ import (
 
 // Default values for key distributions, fault intensity profiles and parameter sweeps.
 const (
-	defaultZipf       = 0.99
-	defaultHotPercent = 90  // percent of the operations that use the hot key
-	defaultDuty       = 0.5 // fraction of each on/off period during which the fault is on
-	defaultMinRepeats = 3   // minimum number of runs for each combination of values in a sweep
-	defaultMaxRepeats = 10
-	defaultRetries    = 2 // how often a sweep retries an inconclusive run
+	defaultZipfExponent  = 0.99
+	defaultHotKeyPercent = 90  // percent of the operations that use the hot key
+	defaultDutyCycle     = 0.5 // fraction of each on/off period during which the fault is on
+	defaultMinRepeats    = 3   // minimum number of runs for each combination of values in a sweep
+	defaultMaxRepeats    = 10
+	defaultSweepRetries  = 2 // how often a sweep retries an inconclusive run
 )
 
 // withDefaults returns s with every zero field set to its default.
@@ -24,32 +24,32 @@ func (s Scenario) withDefaults() Scenario {
 	s = s.withRegionsExpanded()
 	s.Target.Kind = cmp.Or(s.Target.Kind, target.Default)
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
-	s.Target = s.Target.withGroups().withSlots()
+	s.Target = s.Target.withNodeCountFromGroups().withInferredSlots()
 	s.Timeline = s.Timeline.withDefaultDowntimes()
 	s = s.withHTTPDefaults()
 	w := &s.Workload
-	row, _ := catalog.Named(w.Kind) // validation reports an unknown kind
-	w.Keys.Count = cmp.Or(w.Keys.Count, row.Keys, 100)
+	workloadKind, _ := catalog.Named(w.Kind) // validation reports an unknown kind
+	w.Keys.Count = cmp.Or(w.Keys.Count, workloadKind.Keys, 100)
 	w.Keys.Dist = cmp.Or(w.Keys.Dist, "uniform")
 	w.Value = cmp.Or(w.Value, 256)
 	w.Endpoints = cmp.Or(w.Endpoints, "leader")
 	w.Timeout = cmp.Or(w.Timeout, time.Second)
 	if w.Keys.Dist == "zipf" {
-		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, defaultZipf)
+		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, defaultZipfExponent)
 	}
 	if w.Kind == catalog.Default {
 		w.Kind = "" // A plan omits the default workload kind, for compatibility with older plans.
 	}
 	if len(w.Mix) == 0 {
-		k, _ := target.Named(s.Target.protocol())
-		w.Mix = row.DefaultMix(k.Operations)
+		k, _ := target.Named(s.Target.clientProtocol())
+		w.Mix = workloadKind.DefaultMix(k.Operations)
 	}
 	if w.Load.OfMax == 0 && !w.Load.Closed {
-		w.Load.Rate = cmp.Or(w.Load.Rate, row.Rate, 500)
+		w.Load.Rate = cmp.Or(w.Load.Rate, workloadKind.Rate, 500)
 	}
 	if w.Load.Clients == 0 {
-		w.Load.Clients = s.defaultClients()
-		w.Load.MaxClients = cmp.Or(w.Load.MaxClients, s.maxPoolSize())
+		w.Load.Clients = s.defaultClientCount()
+		w.Load.MaxClients = cmp.Or(w.Load.MaxClients, s.maxClientPoolSize())
 	}
 	if w.Retries > 0 {
 		w.Backoff = cmp.Or(w.Backoff, 20*time.Millisecond)

@@ -10,12 +10,12 @@ import (
 
 const (
 	// scenarioTemplate is a scenario file with placeholders for the fields of its target and of its only fault.
-	deploymentTemplate = "version: 1\nname: d\ntarget: {%s}\ntimeline: {baseline: 1s, faults: [{at: 0s, %s}]}\n"
-	execRedisTarget    = "kind: exec, nodes: 6, port: 6379, client: redis, command: redis-server, "
-	killFault          = "for: 1s, process.kill: {on: n1}"
+	scenarioTemplate = "version: 1\nname: d\ntarget: {%s}\ntimeline: {baseline: 1s, faults: [{at: 0s, %s}]}\n"
+	execRedisTarget  = "kind: exec, nodes: 6, port: 6379, client: redis, command: redis-server, "
+	killFault        = "for: 1s, process.kill: {on: n1}"
 )
 
-func TestInvalidAuthTLSRestartAndShardsAreRejected(t *testing.T) {
+func TestInvalidAuthTLSRestartAndShardSettingsAreRejected(t *testing.T) {
 	for _, tt := range []struct{ target, fault, want string }{
 		{"auth: {password: x}", killFault, "kvserver has no logins"},
 		{"kind: redis, auth: {user: a}", killFault, "neither a password nor a token"},
@@ -31,14 +31,14 @@ func TestInvalidAuthTLSRestartAndShardsAreRejected(t *testing.T) {
 		{"nodes: 3", "power.loss: {on: all, restart: never}", "no replica"},
 		{"nodes: 3", "process.kill: {on: n1, restart: never}}, {at: 9s, " + killFault, "the later fault f2"},
 	} {
-		_, err := Parse(fmt.Appendf(nil, deploymentTemplate, tt.target, tt.fault), "s.yaml")
+		_, err := Parse(fmt.Appendf(nil, scenarioTemplate, tt.target, tt.fault), "s.yaml")
 		if errs, _ := err.(Errors); len(errs) != 1 || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s, %s: %v\nwant only %s", tt.target, tt.fault, err, tt.want)
 		}
 	}
 }
 
-func TestStoredPlanHasMaskedAuthRestartPolicyAndShards(t *testing.T) {
+func TestEncodedPlanMasksCredentialsAndRecordsRestartPolicyAndShard(t *testing.T) {
 	const byKey = "for: 1s, process.kill: {on: leader of key a}" // the key "a" hashes to slot 15495
 	for _, tt := range []struct{ target, fault, want string }{
 		{"kind: redis, auth: {password: /looks/like/a/path}", killFault, `"password": "***"`},
@@ -49,11 +49,11 @@ func TestStoredPlanHasMaskedAuthRestartPolicyAndShards(t *testing.T) {
 		{execRedisTarget + "setup: [redis-cli --cluster create --cluster-replicas 1]", byKey, "leader of shard 2"},
 		{execRedisTarget + "shards: [0, 100, 16000]", byKey, "leader of shard 1"},
 	} {
-		s, err := Parse(fmt.Appendf(nil, deploymentTemplate, tt.target, tt.fault), "s.yaml")
+		s, err := Parse(fmt.Appendf(nil, scenarioTemplate, tt.target, tt.fault), "s.yaml")
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := resolve(s, 1, "test", noOps)
+		p, err := resolve(s, 1, "test", describeNoOps)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,9 +63,9 @@ func TestStoredPlanHasMaskedAuthRestartPolicyAndShards(t *testing.T) {
 	}
 }
 
-func TestProxyGroupInheritsTheClientProtocol(t *testing.T) {
+func TestProxyNodesUseTheClientProtocolOfTheReplicas(t *testing.T) {
 	const target = "kind: redis, groups: {db: {nodes: 3}, lb: {replica: false, port: 6379, command: ./lb}}"
-	if _, err := Parse(fmt.Appendf(nil, deploymentTemplate+"workload: {endpoints: lb}", target, killFault),
+	if _, err := Parse(fmt.Appendf(nil, scenarioTemplate+"workload: {endpoints: lb}", target, killFault),
 		"s.yaml"); err != nil {
 		t.Error(err)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // maxPrintedErrors is the maximum number of errors that are printed for one file.
-const maxErrors = 20
+const maxPrintedErrors = 20
 
 // An Error is a problem in a scenario, with its position.
 type Error struct {
@@ -81,7 +81,7 @@ type Errors []*Error
 func (e Errors) Error() string {
 	var b strings.Builder
 	for i, one := range e {
-		if i == maxErrors {
+		if i == maxPrintedErrors {
 			fmt.Fprintf(&b, "\nand %d more", len(e)-i)
 			break
 		}
@@ -103,21 +103,21 @@ func (e Errors) Unwrap() []error {
 }
 
 // maxExcerptRunes is the maximum number of characters of a source line that an error message shows.
-const excerptWidth = 100
+const maxExcerptRunes = 100
 
 // formatExcerpt returns the given source line, the line before it, and carets under the error. userLine converts a line
 // number to the number that is printed.
-func excerpt(lines []string, userLine func(line int) int, line, col, width int) string {
+func formatExcerpt(lines []string, userLine func(line int) int, line, col, width int) string {
 	if line < 1 || line > len(lines) || strings.TrimSpace(lines[line-1]) == "" {
 		return ""
 	}
-	from := max(0, col-1-excerptWidth*3/4) // show only the part of a long line that is around the carets
+	from := max(0, col-1-maxExcerptRunes*3/4) // show only the part of a long line that is around the carets
 	var b strings.Builder
 	if line > 1 && userLine(line-1) > 0 && strings.TrimSpace(lines[line-2]) != "" {
 		fmt.Fprintf(&b, "%s\n", strings.TrimRight(fmt.Sprintf("%6d | %s", userLine(line-1),
-			printableWindow(lines[line-2], from)), " "))
+			printableSubstring(lines[line-2], from)), " "))
 	}
-	text := printableWindow(lines[line-1], from)
+	text := printableSubstring(lines[line-1], from)
 	at := min(col-1-from, len([]rune(text)))
 	width = min(max(width, 1), max(1, len([]rune(text))-at))
 	fmt.Fprintf(&b, ">%5d | %s\n", userLine(line), text)
@@ -127,12 +127,12 @@ func excerpt(lines []string, userLine func(line int) int, line, col, width int) 
 
 // printableSubstring returns at most maxExcerptRunes characters of line, starting at index from, with secrets masked.
 // It replaces tabs and unprintable characters, which could misalign the carets or control the terminal.
-func printableWindow(line string, from int) string {
+func printableSubstring(line string, from int) string {
 	runes := []rune(secret.MaskSource(line))
 	if from >= len(runes) {
 		return ""
 	}
-	runes = runes[from:min(len(runes), from+excerptWidth)]
+	runes = runes[from:min(len(runes), from+maxExcerptRunes)]
 	for i, r := range runes {
 		if r == '\t' {
 			runes[i] = ' '

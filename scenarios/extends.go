@@ -16,12 +16,12 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// maxExtends is the maximum length of a chain of files that extend each other.
-const maxExtends = 16
+// maxExtendsDepth is the maximum length of a chain of files that extend each other.
+const maxExtendsDepth = 16
 
 // A parentFile is a file that a scenario inherits from through its extends field. Its line numbers continue after the
 // last line of the preceding file in the chain of extends, so that a line number alone identifies the file.
-type parent struct {
+type parentFile struct {
 	*document
 	lineOffset int // total number of lines in the preceding files
 }
@@ -38,26 +38,26 @@ func (doc *document) parseAndExpand() (*document, Errors) {
 	if err := doc.parseText(); err != nil {
 		return nil, Errors{doc.yamlError(err)}
 	}
-	doc.root.EachNode(func(n *yamldoc.Node) { doc.treeDiffers = doc.treeDiffers || n.Aliased })
+	doc.root.EachNode(func(n *yamldoc.Node) { doc.treeDiffersFromText = doc.treeDiffersFromText || n.Aliased })
 	doc.hadSecrets = doc.findSecrets().Len() > 0
 	if e := doc.root.Entry("extends"); e != nil {
 		if doc.analysisOnly {
 			return nil, Errors{doc.errorAt(e.Value, errors.New("a stored file cannot extend another"))}
 		}
-		doc.treeDiffers = true
+		doc.treeDiffersFromText = true
 		doc.hasExternalInput = true
 		doc.extendsLine = e.At.Line
 	}
 	keys := len(doc.root.Keys)
-	if err := doc.inherit(doc.root, []string{doc.name}); err != nil {
+	if err := doc.mergeParent(doc.root, []string{doc.name}); err != nil {
 		return nil, Errors{err}
 	}
 	// The number of keys also changes if mergeParent has removed top-level keys that start with "x-".
-	doc.treeDiffers = doc.treeDiffers || len(doc.root.Keys) != keys
+	doc.treeDiffersFromText = doc.treeDiffersFromText || len(doc.root.Keys) != keys
 	if errs := doc.substituteVariables(); errs != nil {
 		return nil, errs
 	}
-	if doc.treeDiffers {
+	if doc.treeDiffersFromText {
 		doc.rebasePaths()
 	}
 	return doc, nil
@@ -66,7 +66,7 @@ func (doc *document) parseAndExpand() (*document, Errors) {
 // mergeParent merges into root the file that root extends. It also removes the top-level keys that start with "x-",
 // which only hold YAML anchors. chain lists the files that have been read so far, and root is the YAML tree of the last
 // file in chain.
-func (doc *document) inherit(root *yamldoc.Node, chain []string) *Error {
+func (doc *document) mergeParent(root *yamldoc.Node, chain []string) *Error {
 	root.Keys = slices.DeleteFunc(root.Keys, func(e yamldoc.Entry) bool { return strings.HasPrefix(e.Key, "x-") })
 	i := slices.IndexFunc(root.Keys, func(e yamldoc.Entry) bool { return e.Key == "extends" })
 	if i < 0 {
@@ -82,7 +82,7 @@ func (doc *document) inherit(root *yamldoc.Node, chain []string) *Error {
 	if err != nil {
 		return doc.errorAt(e.Value, err)
 	}
-	p := parent{&document{name: name, text: yamldoc.Normalize(src)}, len(doc.lines())}
+	p := parentFile{&document{name: name, text: yamldoc.Normalize(src)}, len(doc.lines())}
 	if err := p.parseText(); err != nil {
 		return p.yamlError(err)
 	}
@@ -94,17 +94,17 @@ func (doc *document) inherit(root *yamldoc.Node, chain []string) *Error {
 	}
 	p.root.EachNode(func(n *yamldoc.Node) { n.Shift(p.lineOffset) })
 	doc.parents = append(doc.parents, p)
-	if err := doc.inherit(p.root, append(chain, name)); err != nil {
+	if err := doc.mergeParent(p.root, append(chain, name)); err != nil {
 		return err
 	}
-	*root = *merge(p.root, root, "")
+	*root = *mergeNodes(p.root, root, "")
 	return nil
 }
 
 // readParent reads the built-in scenario or the file that the last file of chain extends. extendsValue is the value of
 // that file's extends field.
-func readParent(written string, chain []string) (name string, src []byte, err error) {
-	if name, err = expandVariables(written); err != nil {
+func readParent(extendsValue string, chain []string) (name string, src []byte, err error) {
+	if name, err = expandVariables(extendsValue); err != nil {
 		return "", nil, err
 	}
 	short := strings.TrimPrefix(name, "builtin:")
@@ -131,8 +131,8 @@ func readParent(written string, chain []string) (name string, src []byte, err er
 		return "", nil, fmt.Errorf("%s is not a regular file", name)
 	case slices.ContainsFunc(chain, same):
 		return "", nil, fmt.Errorf("extends forms a cycle: %s → %s", strings.Join(chain, " → "), name)
-	case len(chain) > maxExtends:
-		return "", nil, fmt.Errorf("more than %d levels of extends", maxExtends)
+	case len(chain) > maxExtendsDepth:
+		return "", nil, fmt.Errorf("more than %d levels of extends", maxExtendsDepth)
 	}
 	src, err = readFile(name)
 	return name, src, err
@@ -140,24 +140,24 @@ func readParent(written string, chain []string) (name string, src []byte, err er
 
 // pathsReplacedWhole lists the mappings whose fields make sense only together. If a file extends another file, such a
 // mapping replaces the inherited mapping as a whole instead of being merged with it.
-var unmergedPaths = []string{"workload.mix", "target.ready", "target.leader", "vary"}
+var pathsReplacedWhole = []string{"workload.mix", "target.ready", "target.leader", "vary"}
 
 // scriptFieldPaths lists the fields that hold a command that may use shell syntax, and the fields that hold the
 // commands of the readiness and leader probes.
-var scriptPaths = []string{
+var scriptFieldPaths = []string{
 	"target.init", "target.setup", "target.setup.command",
 	"target.ready.command", "target.ready.shell", "target.leader.command", "target.leader.shell",
 }
 
-// merge returns child with the fields of base that child lacks. Mappings are merged. A list or scalar in child replaces
+// mergeNodes returns child with the fields of base that child lacks. Mappings are merged. A list or scalar in child replaces
 // the value in base, and null removes it.
-func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
+func mergeNodes(base, child *yamldoc.Node, path string) *yamldoc.Node {
 	if child.Kind == yamldoc.Mapping || path == "workload.load" {
 		base = expandShorthand(base, path)
 		child = expandShorthand(child, path)
 	}
 	if base.Kind != yamldoc.Mapping || child.Kind != yamldoc.Mapping ||
-		slices.Contains(unmergedPaths, stripGroup(path)) {
+		slices.Contains(pathsReplacedWhole, stripGroupFromPath(path)) {
 		return child
 	}
 	out := *child
@@ -173,7 +173,7 @@ func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 		case at >= 0 && e.Value.Kind == yamldoc.Null:
 			out.Keys = slices.Delete(out.Keys, at, at+1)
 		case at >= 0:
-			e.Value = merge(out.Keys[at].Value, e.Value, joinPath(path, e.Key))
+			e.Value = mergeNodes(out.Keys[at].Value, e.Value, joinPath(path, e.Key))
 			out.Keys[at] = e
 		}
 	}
@@ -220,7 +220,7 @@ func isSuperseded(base, child *yamldoc.Node, path, key string) bool {
 
 // fileOfLine converts a line number of the merged YAML tree to the file that contains the line, and to the line's
 // number in that file.
-func (doc *document) origin(line int) (*document, int) {
+func (doc *document) fileOfLine(line int) (*document, int) {
 	for _, p := range slices.Backward(doc.parents) {
 		if line > p.lineOffset {
 			return p.document, line - p.lineOffset
@@ -234,8 +234,8 @@ func (doc *document) origin(line int) (*document, int) {
 // of an exec target become relative to doc's directory, because only a relative argument is mounted into the nodes.
 func (doc *document) rebasePaths() {
 	docDir, _ := filepath.Abs(filepath.Dir(doc.name))
-	eachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
-		from, _ := doc.origin(n.At.Line)
+	forEachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
+		from, _ := doc.fileOfLine(n.At.Line)
 		dir, _ := filepath.Abs(filepath.Dir(from.name))
 		rebase := func(file string) string {
 			if rel, err := filepath.Rel(docDir, filepath.Join(dir, file)); err == nil && !filepath.IsAbs(file) {
@@ -244,7 +244,7 @@ func (doc *document) rebasePaths() {
 			return file
 		}
 		fullPath := strings.TrimPrefix(path, "vary.")
-		path = stripGroup(fullPath)
+		path = stripGroupFromPath(fullPath)
 		switch file, ok := strings.CutPrefix(n.Text, "@"); {
 		case ok && strings.HasSuffix(path, ".trace") && !filepath.IsAbs(file):
 			n.Text = "@" + filepath.Join(dir, file)
@@ -253,7 +253,7 @@ func (doc *document) rebasePaths() {
 			n.Text = rebase(n.Text)
 		case path == "target.command" || path == "target.client":
 			rebaseCommand(n, doc.root.Find(fullPath), dir, rebase)
-		case slices.Contains(scriptPaths, path):
+		case slices.Contains(scriptFieldPaths, path):
 			n.Text = program.ReplacePaths(n.Text, dir, rebase)
 		}
 	})

@@ -33,12 +33,12 @@ func editedSmallScenario(pairs ...string) string {
 }
 
 // smallScenarioFault is the only fault of smallScenario, as it is written there.
-const smallFault = "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}"
+const smallScenarioFault = "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}"
 
 // The test checks that each file parses to the same scenario as its expanded equivalent, and that the JSON schema
 // accepts the file. It also checks that the source that Load returns parses to the same scenario in another directory
 // and with other environment variables.
-func TestExtendsAliasesAndVariables(t *testing.T) {
+func TestInheritanceAliasesAndVariablesExpandToTheEquivalentScenario(t *testing.T) {
 	schema := decodedSchema(t)
 	const exec = "{kind: exec, command: %s, port: 1, client: redis, env: {A: '${RATE}'}, show: [%s]}"
 	for _, tt := range []struct {
@@ -49,13 +49,13 @@ func TestExtendsAliasesAndVariables(t *testing.T) {
 		{
 			name: "merge keys",
 			src: "x-d: &d {on: leader, op: fsync, add: 1ms}\nx-f: &f\n  at: 0s\n  for: 3s\n" +
-				editedSmallScenario(smallFault, "<<: [*f, {for: 9s}]\n      disk.delay: {<<: *d, add: 20ms}"),
+				editedSmallScenario(smallScenarioFault, "<<: [*f, {for: 9s}]\n      disk.delay: {<<: *d, add: 20ms}"),
 			want: smallScenario,
 		},
 		{
-			name: "an override changes one copy", src: editedSmallScenario(smallFault, "&f "+smallFault+"\n    - *f"),
+			name: "an override changes one copy", src: editedSmallScenario(smallScenarioFault, "&f "+smallScenarioFault+"\n    - *f"),
 			set: []string{"timeline.faults[0].disk.delay.add=5ms", "network.delay=1ms"},
-			want: editedSmallScenario(smallFault, strings.Replace(smallFault, "20ms", "5ms", 1)+"\n    - "+smallFault) +
+			want: editedSmallScenario(smallScenarioFault, strings.Replace(smallScenarioFault, "20ms", "5ms", 1)+"\n    - "+smallScenarioFault) +
 				"network: {delay: 1ms}",
 		},
 		{
@@ -86,7 +86,7 @@ func TestExtendsAliasesAndVariables(t *testing.T) {
 		},
 		{
 			name: "another kind of target",
-			src:  "extends: lib/exec.yaml\ntarget: {kind: kvserver}\ntimeline: {faults: [" + smallFault + "]}",
+			src:  "extends: lib/exec.yaml\ntarget: {kind: kvserver}\ntimeline: {faults: [" + smallScenarioFault + "]}",
 			want: smallScenario,
 		},
 	} {
@@ -121,7 +121,7 @@ func TestExtendsAliasesAndVariables(t *testing.T) {
 	}
 }
 
-func TestErrorPositionsWithExtendsAliasesAndVariables(t *testing.T) {
+func TestErrorsInParentFilesAliasesAndVariablesPointAtTheirSourceLine(t *testing.T) {
 	bomb := "x-0: &a0 [x, x, x, x]\n"
 	for i := range 12 {
 		bomb += fmt.Sprintf("x-%d: &a%[1]d [*a%d, *a%[2]d, *a%[2]d, *a%[2]d]\n", i+1, i)
@@ -166,14 +166,14 @@ func TestErrorPositionsWithExtendsAliasesAndVariables(t *testing.T) {
 	}
 }
 
-func TestInheritedEntriesHaveTheLineOfExtends(t *testing.T) {
+func TestInheritedFaultsReportTheLineNumberOfTheExtendsField(t *testing.T) {
 	s, err := Parse([]byte("name: mine\nextends: quickstart\nexpect: [linearizable]\ntags: [a]"), "x.yaml")
 	if err != nil || s.Timeline.Faults[1].Line != 2 || s.Expect[0].Line != 3 || s.Tags[0] != "a" {
 		t.Errorf("Parse = %+v, %v", s, err)
 	}
 }
 
-func TestVariablesAreNotExpandedInTargetText(t *testing.T) {
+func TestEnvVariablesAreNotExpandedInStoreConfigOrKeyNames(t *testing.T) {
 	t.Setenv("X", "1")
 	src := editedSmallScenario("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}",
 		"on: leader",
@@ -185,7 +185,7 @@ func TestVariablesAreNotExpandedInTargetText(t *testing.T) {
 	}
 }
 
-func TestSweepCanExtendAScenario(t *testing.T) {
+func TestSweepFileCanInheritFromAScenarioFile(t *testing.T) {
 	const vary = "vary:\n  workload.value: [1k, '${UNSET:-2Ki}']\n  timeline.faults[0].disk.delay.on: [Leader, [n1, " +
 		"n2]]\nstanding: TRUE\nrepeats: 2-4\n"
 	chdirWithFiles(t, "small.yaml", smallScenario, "sweep.yaml", "extends: small.yaml\n"+vary, "wrong.yaml",
@@ -224,7 +224,7 @@ func TestSweepCanExtendAScenario(t *testing.T) {
 	}
 }
 
-func TestLoadClusterNeedsNoTimeline(t *testing.T) {
+func TestLoadClusterAcceptsAFileWithoutATimeline(t *testing.T) {
 	chdirWithFiles(t, "x.yaml", "target: {nodes: 5}")
 	if _, _, err := Load("x.yaml", nil); err == nil {
 		t.Error("Load accepts a file without a timeline")
@@ -251,7 +251,7 @@ func FuzzFlatten(f *testing.F) {
 	f.Fuzz(func(t *testing.T, src string) {
 		doc, errs := openDocument([]byte(src), "x.yaml")
 		if errs == nil {
-			doc.treeDiffers, doc.hasExternalInput = true, true
+			doc.treeDiffersFromText, doc.hasExternalInput = true, true
 			s, flat, err := doc.load(nil, nil)
 			if errs, _ = err.(Errors); err == nil {
 				again, err := Parse(flat, "x.yaml")

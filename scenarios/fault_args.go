@@ -70,18 +70,18 @@ func ParseFaultFor(kind string, args []string, t plan.Target) (plan.Fault, error
 		}
 		body = append(body, fmt.Sprintf("%s: %s", name, quoteScalar(value)))
 	}
-	given := length
-	if given == "" && needsLength(kind, args) {
-		given = placeholderFaultLength.String()
+	outerFields := length
+	if outerFields == "" && requiresForField(kind, args) {
+		outerFields = placeholderFaultLength.String()
 	}
-	if given != "" {
-		given = "for: " + quoteScalar(given) + ", "
+	if outerFields != "" {
+		outerFields = "for: " + quoteScalar(outerFields) + ", "
 	}
 	if profile != nil {
-		given += "profile: {" + strings.Join(profile, ", ") + "}, "
+		outerFields += "profile: {" + strings.Join(profile, ", ") + "}, "
 	}
 	src := fmt.Sprintf("version: 1\nname: by-hand\nworkload: {keys: {count: 1}, load: {rate: 1/s}}\n"+
-		"timeline: {baseline: 1s, faults: [{at: 0s, %s%s: {%s}}]}\n", given, kind, strings.Join(body, ", "))
+		"timeline: {baseline: 1s, faults: [{at: 0s, %s%s: {%s}}]}\n", outerFields, kind, strings.Join(body, ", "))
 	s, err := parseTimeline(src, t)
 	if err != nil {
 		return plan.Fault{}, commandLineError(kind, err)
@@ -120,7 +120,7 @@ func (d *decoder) decodeTimeline(root *yamldoc.Node, t plan.Target) (*Scenario, 
 		Groups: t.Groups, Slots: t.Slots,
 	}
 	full := s.withDefaults()
-	for _, p := range full.problems() {
+	for _, p := range full.validateWithRemedies() {
 		if strings.HasPrefix(p.path, "timeline") && !d.decodeFailed(p.path) &&
 			!slices.ContainsFunc(p.dependsOn, d.decodeFailed) {
 			d.errs = append(d.errs, &Error{Path: p.path, Msg: p.msg, Hint: p.hint, suggestion: p.suggestion})
@@ -131,7 +131,7 @@ func (d *decoder) decodeTimeline(root *yamldoc.Node, t plan.Target) (*Scenario, 
 
 // requiresForField reports whether a scenario file would require a "for" field for a fault with this kind and these
 // arguments.
-func needsLength(kind string, args []string) bool {
+func requiresForField(kind string, args []string) bool {
 	k, ok := plan.KindNamed(kind)
 	if !ok || !k.Instant {
 		return true
@@ -175,9 +175,9 @@ func commandLineError(kind string, err error) error {
 var (
 	// yamlFieldRegexp matches a YAML field and its value. The value may be quoted, or be a node selector of several
 	// words.
-	fileField = regexp.MustCompile(`\b([a-z_]+):( "[^"]*"| [^\s,"{}]+( pair\b| of (shard|key) [^\s,]+)?)?`)
+	yamlFieldRegexp = regexp.MustCompile(`\b([a-z_]+):( "[^"]*"| [^\s,"{}]+( pair\b| of (shard|key) [^\s,]+)?)?`)
 	// yamlProfileRegexp matches a profile field in YAML flow syntax, and captures the text between its braces.
-	fileProfile = regexp.MustCompile(`\bprofile: \{([^}]*)\}`)
+	yamlProfileRegexp = regexp.MustCompile(`\bprofile: \{([^}]*)\}`)
 )
 
 // toArgSyntax rewrites the YAML fields in a message as command-line arguments. For example, "length: 20ms" becomes
@@ -189,14 +189,14 @@ func toArgSyntax(kind, msg string) string {
 			known = append(known, p.Name)
 		}
 	}
-	msg = fileProfile.ReplaceAllStringFunc(msg, func(whole string) string {
+	msg = yamlProfileRegexp.ReplaceAllStringFunc(msg, func(whole string) string {
 		var words []string
-		for field := range strings.SplitSeq(fileProfile.FindStringSubmatch(whole)[1], ", ") {
+		for field := range strings.SplitSeq(yamlProfileRegexp.FindStringSubmatch(whole)[1], ", ") {
 			words = append(words, "profile."+strings.Replace(field, ": ", "=", 1))
 		}
 		return strings.Join(words, " ")
 	})
-	return fileField.ReplaceAllStringFunc(msg, func(whole string) string {
+	return yamlFieldRegexp.ReplaceAllStringFunc(msg, func(whole string) string {
 		name, value, _ := strings.Cut(whole, ":")
 		if !slices.Contains(known, name) {
 			return whole

@@ -9,11 +9,11 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestParseFault(t *testing.T) {
+func TestParseFaultValidatesCommandLineArguments(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		kind   string
-		words  []string
+		args   []string
 		length time.Duration
 		err    string
 	}{
@@ -53,21 +53,21 @@ func TestParseFault(t *testing.T) {
 		{"no value", "disk.delay", []string{"on"}, 0, "NAME=VALUE"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			f, err := ParseFault(tt.kind, tt.words, 3, 2, strings.Contains(tt.name, "cache"))
+			f, err := ParseFault(tt.kind, tt.args, 3, 2, strings.Contains(tt.name, "cache"))
 			switch {
 			case tt.err != "":
 				if err == nil || !strings.Contains(err.Error(), tt.err) {
-					t.Errorf("ParseFault(%s %v) = %+v, %v; want an error with %q", tt.kind, tt.words, f, err, tt.err)
+					t.Errorf("ParseFault(%s %v) = %+v, %v; want an error with %q", tt.kind, tt.args, f, err, tt.err)
 				}
 			case err != nil || f.Kind != tt.kind || f.End-f.Start != tt.length:
-				t.Errorf("ParseFault(%s %v) = %+v, %v; want length %v", tt.kind, tt.words, f, err, tt.length)
+				t.Errorf("ParseFault(%s %v) = %+v, %v; want length %v", tt.kind, tt.args, f, err, tt.length)
 			}
 		})
 	}
 }
 
-// TestParseFaultErrorsUseArgumentSyntax checks that no error for a command-line fault shows a field in YAML syntax.
-func TestParseFaultErrorsUseArgumentSyntax(t *testing.T) {
+// TestCommandLineFaultErrorsDoNotUseYAMLSyntax checks that no error for a command-line fault shows a field in YAML syntax.
+func TestCommandLineFaultErrorsDoNotUseYAMLSyntax(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

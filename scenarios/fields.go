@@ -31,14 +31,14 @@ const (
 	maxKeys         = 1_000_000
 	maxValueBytes   = 1 << 20
 	// maxRate is in operations per second.
-	maxRate      = 1_000_000
-	maxRunLength = 24 * time.Hour
+	maxRate        = 1_000_000
+	maxRunDuration = 24 * time.Hour
 )
 
 // textSpec returns a spec that stores a non-empty string unchanged in v. If allowed is not empty, the string must be
 // one of its elements.
-func textSpec(doc, example string, v *string, words ...string) *spec {
-	return &spec{doc: doc, leaf: &leaf{example: example, enum: words, set: func(s string) error {
+func textSpec(doc, example string, v *string, allowed ...string) *spec {
+	return &spec{doc: doc, scalar: &scalarSpec{example: example, enum: allowed, set: func(s string) error {
 		if s == "" {
 			return errors.New("the value is empty")
 		}
@@ -48,15 +48,15 @@ func textSpec(doc, example string, v *string, words ...string) *spec {
 }
 
 // withLowerCasing changes the scalar spec sp so that it converts its value to lower case, and returns sp.
-func lowerCased(sp *spec) *spec {
-	sp.leaf.normalize = strings.ToLower
+func withLowerCasing(sp *spec) *spec {
+	sp.scalar.normalize = strings.ToLower
 	return sp
 }
 
 // parsedSpec returns a spec that converts a scalar with parse and stores the result in v. pattern is the regular
 // expression for the JSON schema.
 func parsedSpec[T any](doc, example, pattern string, v *T, parse func(string) (T, error)) *spec {
-	return &spec{doc: doc, leaf: &leaf{example: example, pattern: pattern, set: func(s string) error {
+	return &spec{doc: doc, scalar: &scalarSpec{example: example, pattern: pattern, set: func(s string) error {
 		got, err := parse(s)
 		if err == nil {
 			*v = got
@@ -68,7 +68,7 @@ func parsedSpec[T any](doc, example, pattern string, v *T, parse func(string) (T
 // sizeSpec returns a spec that converts a size such as 4KiB to bytes with parse, and stores the result in v.
 func sizeSpec(doc, example string, v *int64, parse func(string) (int64, error)) *spec {
 	sp := parsedSpec(doc, example, sizePattern, v, parse)
-	sp.leaf.normalize = quantity.AsSize
+	sp.scalar.normalize = quantity.AsSize
 	return sp
 }
 
@@ -80,7 +80,7 @@ func durationSpec(doc, example string, v *time.Duration) *spec {
 // intSpec returns a spec that parses an integer in the range [lo, hi] and passes it to set. format is the format string
 // for the value in an out-of-range error, such as "%d nodes".
 func intSpec(doc, example, format string, lo, hi int64, set func(int)) *spec {
-	l := &leaf{example: example, isNumber: true, pattern: countPattern, minValue: lo, maxValue: hi}
+	l := &scalarSpec{example: example, isNumber: true, pattern: countPattern, minValue: lo, maxValue: hi}
 	l.set = func(s string) error {
 		v, err := strconv.ParseInt(s, 10, 64)
 		if err != nil {
@@ -95,18 +95,18 @@ func intSpec(doc, example, format string, lo, hi int64, set func(int)) *spec {
 		set(int(v))
 		return nil
 	}
-	return &spec{doc: doc, leaf: l}
+	return &spec{doc: doc, scalar: l}
 }
 
 // scenarioSpec returns the spec of a whole scenario file. Decoding a file with this spec fills s.
 func scenarioSpec(s *Scenario) *spec {
 	return &spec{
 		doc: "A brownout scenario: which faults to inject, when, and what must hold.", rejectedKeys: sweepFieldErrors(),
-		beforeDecode: s.Workload.presetKind,
+		beforeDecode: s.Workload.inferHTTPKind,
 		fields: []field{
 			{"version", true, versionSpec()},
 			{"name", true, textSpec("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
-			{"extends", false, &spec{doc: "parent scenario: a built-in name, or a path from this file", leaf: &leaf{
+			{"extends", false, &spec{doc: "parent scenario: a built-in name, or a path from this file", scalar: &scalarSpec{
 				// Only a --set override reaches this function, because openDocument removes the file's own extends
 				// field.
 				example: "quickstart", set: func(string) error {
@@ -115,7 +115,7 @@ func scenarioSpec(s *Scenario) *spec {
 			}}},
 			{"description", false, textSpec("what the scenario tests, shown in reports", "A slow disk", &s.Description)},
 			{"tags", false, tagsSpec(&s.Tags)},
-			{"secrets", false, oneOrMoreSpec("further names of variables, flags and settings whose values are masked",
+			{"secrets", false, stringOrListSpec("further names of variables, flags and settings whose values are masked",
 				"LICENSE", func() *[]string { return &s.Secrets })},
 			{"target", false, targetSpec(&s.Target)},
 			{"network", false, networkSpec(&s.Network)},
@@ -123,7 +123,7 @@ func scenarioSpec(s *Scenario) *spec {
 			{"timeline", true, timelineSpec(&s.Timeline, &s.Workload)},
 			{"expect", false, &spec{
 				doc:      "assertions about the run; linearizability and durability are always checked",
-				maxItems: maxExpectations, item: func(int) *spec {
+				maxItems: maxExpectations, itemSpec: func(int) *spec {
 					s.Expect = append(s.Expect, Expectation{})
 					e := &s.Expect[len(s.Expect)-1]
 					sp := textSpec("an expectation", "p99(put) during disk.delay < 3x baseline", &e.Text)
@@ -137,7 +137,7 @@ func scenarioSpec(s *Scenario) *spec {
 			{"checks", false, checksSpec(&s.Checks)},
 			{"seed", false, &spec{
 				doc: "random seed (default 0)",
-				leaf: &leaf{example: "42", isNumber: true, maxValue: 1<<63 - 1, set: func(t string) error {
+				scalar: &scalarSpec{example: "42", isNumber: true, maxValue: 1<<63 - 1, set: func(t string) error {
 					v, err := strconv.ParseUint(strings.ReplaceAll(t, "_", ""), 10, 64)
 					if err != nil {
 						return fmt.Errorf("%q is not an integer from 0 to 18446744073709551615", t)
@@ -152,7 +152,7 @@ func scenarioSpec(s *Scenario) *spec {
 
 // tagsSpec returns a spec that decodes a list of tags, or a comma-separated string of tags, and drops duplicates.
 func tagsSpec(tags *[]string) *spec {
-	tag := &leaf{example: "disk", set: func(t string) error {
+	tag := &scalarSpec{example: "disk", set: func(t string) error {
 		for name := range strings.SplitSeq(t, ",") {
 			name = strings.TrimSpace(name)
 			if !slices.Contains(*tags, name) {
@@ -161,13 +161,13 @@ func tagsSpec(tags *[]string) *spec {
 		}
 		return nil
 	}}
-	item := func(int) *spec { return &spec{doc: "a label", leaf: tag} }
-	return &spec{doc: "labels of the scenario, shown in reports", leaf: tag, item: item, maxItems: maxTags}
+	item := func(int) *spec { return &spec{doc: "a label", scalar: tag} }
+	return &spec{doc: "labels of the scenario, shown in reports", scalar: tag, itemSpec: item, maxItems: maxTags}
 }
 
 // versionSpec returns a spec that accepts only [Version] as the version of the file format.
 func versionSpec() *spec {
-	return &spec{doc: "version of the scenario format", leaf: &leaf{
+	return &spec{doc: "version of the scenario format", scalar: &scalarSpec{
 		example: strconv.Itoa(Version), isNumber: true, minValue: Version, maxValue: Version,
 		set: func(t string) error {
 			if v, err := strconv.Atoi(t); err != nil || v != Version {
@@ -202,40 +202,40 @@ func workloadSpec(w *Workload) *spec {
 		{"retry_budget", false, parsedSpec("retries that all clients together may send, as a share of the operations "+
 			"(default: no limit)", "10%", percentPattern, &l.RetryBudget, parseRetryBudget)},
 	}}
-	load.leaf = &leaf{
+	load.scalar = &scalarSpec{
 		example: "closed", enum: []string{"closed"},
 		set: func(string) error { l.Closed = true; return nil },
 	}
 
-	const changes = "a load that changes belongs in the timeline: write timeline.load: "
+	const useTimelineHint = "a load that changes belongs in the timeline: write timeline.load: "
 	load.rejectedKeys = map[string]string{
-		"profile": changes + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
-		"ramp":    changes + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
-		"burst":   changes + "[{at: 0s, for: 3s, rate: 10x}]",
+		"profile": useTimelineHint + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
+		"ramp":    useTimelineHint + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
+		"burst":   useTimelineHint + "[{at: 0s, for: 3s, rate: 10x}]",
 		"retries": "write workload.retries",
 		"backoff": "write workload.backoff",
 	}
-	mix := mixSpec("share of each operation, 100% in total (default for kv: half get, half put)", &w.Mix, w)
-	elsewhere := map[string]string{
+	mix := operationMixSpec("share of each operation, 100% in total (default for kv: half get, half put)", &w.Mix, w)
+	misplacedKeys := map[string]string{
 		"jitter":       "write workload.load.jitter",
 		"retry_budget": "write workload.load.retry_budget",
 		"preload":      "write workload.keys.preload",
 	}
-	return &spec{doc: "client workload", rejectedKeys: elsewhere, fields: append([]field{
+	return &spec{doc: "client workload", rejectedKeys: misplacedKeys, fields: append([]field{
 		{"kind", false, textSpec("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind,
 			catalog.Names()...)},
 		{"keys", false, &spec{doc: "key space", fields: []field{
-			{"count", false, countSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
-			{"dist", false, distSpec(&w.Keys)},
-			{"hot", false, hotSpec(&w.Keys)},
+			{"count", false, keyCountSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
+			{"dist", false, keyDistributionSpec(&w.Keys)},
+			{"hot", false, hotKeySpec(&w.Keys)},
 			{"preload", false, boolSpec("write every key once before the warm-up", func(v bool) { w.Keys.Preload = v })},
 		}}},
-		{"value", false, valueSpec("size of a written value (default 256B)", &w.Value)},
+		{"value", false, valueSizeSpec("size of a written value (default 256B)", &w.Value)},
 		{"compression", false, parsedSpec("compression ratio of values (default 1x: random characters)", "3x",
 			ratioPattern, &w.Compression, parseCompression)},
 		{"mix", false, mix},
 		{"load", false, load},
-		{"endpoints", false, lowerCased(textSpec(
+		{"endpoints", false, withLowerCasing(textSpec(
 			"request routing: leader (default), any, round_robin, nearest, a node, a group, or client",
 			"leader", &w.Endpoints))},
 		{"timeout", false, parsedSpec("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout,
@@ -252,12 +252,12 @@ func workloadSpec(w *Workload) *spec {
 		{"backoff", false, parsedSpec("delay before the first retry; doubles with each retry (default 20ms)", "20ms",
 			durationPattern, &w.Backoff, quantity.ParseDuration)},
 		{"keepalive", false, keepaliveSpec(&w.Keepalive)},
-	}, slices.Concat(workloadKindFields(w), httpFields(w), toolFields(w))...)}
+	}, slices.Concat(workloadKindFields(w), httpFields(w), loadToolFields(w))...)}
 }
 
 // operationMixSpec returns a spec that decodes the percentage of each operation, such as {get: 50%, put: 50%}, into
 // mix. For an HTTP workload w, the keys are the names of its requests.
-func mixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
+func operationMixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
 	share := func(k string) *spec {
 		return parsedSpec("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
 			p, err := quantity.ParsePercent(t)
@@ -272,7 +272,7 @@ func mixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
 	}
 	sp := &spec{
 		ignoreCase: true, doc: doc,
-		otherForms: []*spec{{doc: "http: shares by request name", valueForKey: share}},
+		extraSchemaForms: []*spec{{doc: "http: shares by request name", specForKey: share}},
 	}
 	for _, k := range catalog.Ops() {
 		sp.fields = append(sp.fields, field{k, false, share(k)})
@@ -280,14 +280,14 @@ func mixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
 	sp.beforeDecode = func(*yamldoc.Node) {
 		if w.Kind == plan.HTTPKind {
 			sp.fields = nil
-			sp.valueForKey = share
+			sp.specForKey = share
 		}
 	}
 	return sp
 }
 
 // valueSizeSpec returns a spec that decodes the size of the values that clients write, and stores it in bytes.
-func valueSpec(doc string, bytes *int64) *spec {
+func valueSizeSpec(doc string, bytes *int64) *spec {
 	return sizeSpec(doc, "256B", bytes, func(t string) (int64, error) {
 		v, err := quantity.ParseSize(t)
 		if err == nil && (v < 1 || v > maxValueBytes) {
@@ -298,16 +298,16 @@ func valueSpec(doc string, bytes *int64) *spec {
 }
 
 // hotKeySpec returns a spec that decodes the percentage of the operations that use a single hot key.
-func hotSpec(k *Keys) *spec {
+func hotKeySpec(k *Keys) *spec {
 	return &spec{
-		doc:  "share of the operations on one hot key; short for dist: hot 90%",
-		leaf: &leaf{example: "90%", pattern: percentPattern, set: k.setHot},
+		doc:    "share of the operations on one hot key; short for dist: hot 90%",
+		scalar: &scalarSpec{example: "90%", pattern: percentPattern, set: k.setHotPercent},
 	}
 }
 
 // setHotPercent parses the percentage of the operations that use the hot key. It selects the hot-key distribution,
 // unless a distribution other than uniform is already set.
-func (k *Keys) setHot(share string) error {
+func (k *Keys) setHotPercent(share string) error {
 	v, err := quantity.ParsePercent(share)
 	if err == nil && !(v > 0 && v <= 100) {
 		err = fmt.Errorf("the hot key's share %s must be above 0%% and at most 100%%", share)
@@ -337,7 +337,7 @@ func parseCompression(t string) (float64, error) {
 }
 
 // keyCountSpec returns a spec that decodes a positive number of keys, such as 10k, into v.
-func countSpec(doc, example string, v *int64) *spec {
+func keyCountSpec(doc, example string, v *int64) *spec {
 	sp := parsedSpec(doc, example, countPattern, v, func(t string) (int64, error) {
 		n, err := quantity.ParseCount(t)
 		if err == nil && n < 1 {
@@ -345,28 +345,28 @@ func countSpec(doc, example string, v *int64) *spec {
 		}
 		return n, err
 	})
-	sp.leaf.isNumber = true
-	sp.leaf.minValue = 1
-	sp.leaf.maxValue = maxKeys
+	sp.scalar.isNumber = true
+	sp.scalar.minValue = 1
+	sp.scalar.maxValue = maxKeys
 	return sp
 }
 
 // keyDistributionSpec returns a spec that decodes a key distribution, such as "zipf 0.99" or "hot 90%", into k.
-func distSpec(k *Keys) *spec {
+func keyDistributionSpec(k *Keys) *spec {
 	return &spec{doc: "key distribution: uniform (default), sequential, zipf with an exponent, " +
-		"or hot with the share of one key", leaf: &leaf{
-		example: "zipf 0.99", pattern: distPattern, normalize: strings.ToLower,
+		"or hot with the share of one key", scalar: &scalarSpec{
+		example: "zipf 0.99", pattern: keyDistributionPattern, normalize: strings.ToLower,
 		set: func(t string) error {
 			name, exp, _ := strings.Cut(strings.Join(strings.Fields(t), " "), " ")
 			switch {
 			case name == plan.HotDist || name == "hotspot":
 				k.Dist = plan.HotDist
-				return k.setHot(cmp.Or(exp, quantity.Percent(cmp.Or(k.Hot, defaultHotPercent))))
+				return k.setHotPercent(cmp.Or(exp, quantity.Percent(cmp.Or(k.Hot, defaultHotKeyPercent))))
 			case k.Hot > 0 && t == "uniform":
 				return nil
 			case name == "zipf" || name == "zipfian":
 				k.Dist = "zipf"
-				k.Zipf = defaultZipf
+				k.Zipf = defaultZipfExponent
 				if exp == "" {
 					return nil
 				}
@@ -387,7 +387,7 @@ func distSpec(k *Keys) *spec {
 
 // boolSpec returns a spec that parses a boolean and passes it to set.
 func boolSpec(doc string, set func(bool)) *spec {
-	return &spec{doc: doc, leaf: &leaf{example: "true", enum: []string{"true", "false"}, isBool: true, set: func(t string) error {
+	return &spec{doc: doc, scalar: &scalarSpec{example: "true", enum: []string{"true", "false"}, isBool: true, set: func(t string) error {
 		set(t == "true")
 		return nil
 	}}}
@@ -400,7 +400,7 @@ func timelineSpec(t *Timeline, w *Workload) *spec {
 		{"warmup", false, durationSpec("length of the warm-up phase, which is excluded from comparisons", "2s", &t.Warmup)},
 		{"baseline", false, durationSpec("length of the fault-free phase that the fault phase is compared with", "6s",
 			&t.Baseline)},
-		{"faults", false, &spec{doc: "faults to inject", maxItems: maxFaults, item: func(int) *spec {
+		{"faults", false, &spec{doc: "faults to inject", maxItems: maxFaults, itemSpec: func(int) *spec {
 			t.Faults = append(t.Faults, Fault{})
 			return faultSpec(&t.Faults[len(t.Faults)-1])
 		}}},
@@ -408,7 +408,7 @@ func timelineSpec(t *Timeline, w *Workload) *spec {
 		{"actions", false, actionsSpec(t)},
 		{"fixes", false, &spec{
 			doc: "mitigations to apply while faults are active", maxItems: maxFixes,
-			item: func(int) *spec {
+			itemSpec: func(int) *spec {
 				t.Fixes = append(t.Fixes, Fix{})
 				return fixSpec(&t.Fixes[len(t.Fixes)-1])
 			},

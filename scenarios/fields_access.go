@@ -56,8 +56,8 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 	// A user's program may support any login and TLS, even as a proxy in front of a built-in target.
 	unsupported := k.Logins == nil && t.replicaPrograms() == nil &&
 		!slices.ContainsFunc(t.Groups, func(g plan.Group) bool { return g.Program != nil })
-	sql := plan.ProtocolOf(t.protocol()).SQL
-	if !sql && t.protocol() != "amqp" && t.Program != nil && t.Program.Database != "" {
+	sql := plan.ProtocolOf(t.clientProtocol()).SQL
+	if !sql && t.clientProtocol() != "amqp" && t.Program != nil && t.Program.Database != "" {
 		reject("database", "only client: postgres, mysql and amqp have a database", "remove database")
 	}
 	switch a := t.Auth; {
@@ -67,13 +67,13 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 	case a.Token != "" && a.User+a.Password != "":
 		reject("auth", "auth has both a token and a user or password", "remove one of them")
 	case sql && a.Token != "":
-		reject("auth", t.protocol()+" has no login by a token", "write user and password")
+		reject("auth", t.clientProtocol()+" has no login by a token", "write user and password")
 	case sql && a.User != "":
 		// A user name without a password is valid, because an SQL server may trust the client or its certificate.
 	case a.Token+a.Password == "":
 		reject("auth", "auth has neither a password nor a token", "add one of them, or remove auth")
-	case k.Logins != nil && !slices.Contains(k.Logins, loginForm(a)):
-		reject("auth", fmt.Sprintf("%s has no login by a %s alone", k.Name, loginForm(a)), "write user and password")
+	case k.Logins != nil && !slices.Contains(k.Logins, loginMethod(a)):
+		reject("auth", fmt.Sprintf("%s has no login by a %s alone", k.Name, loginMethod(a)), "write user and password")
 	}
 	switch c := t.TLS; {
 	case c == nil:
@@ -91,7 +91,7 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 }
 
 // loginMethod returns how a logs in: with a token, with a user name and a password, or with a password alone.
-func loginForm(a *plan.Auth) string {
+func loginMethod(a *plan.Auth) string {
 	switch {
 	case a.Token != "":
 		return kind.Token

@@ -30,8 +30,8 @@ func composeFields(t *Target) []field {
 		}
 		return t.Compose
 	}
-	services := &spec{doc: "compose: overrides for single services, by name", valueForKey: func(name string) *spec {
-		return serviceSpec(func(o ServiceOverride) {
+	services := &spec{doc: "compose: overrides for single services, by name", specForKey: func(name string) *spec {
+		return serviceOverrideSpec(func(o ServiceOverride) {
 			if c().Services == nil {
 				c().Services = map[string]ServiceOverride{}
 			}
@@ -39,25 +39,25 @@ func composeFields(t *Target) []field {
 		})
 	}}
 	return []field{
-		{"file", false, oneOrMoreSpec("compose: compose file, or a list in which later files override earlier ones",
+		{"file", false, stringOrListSpec("compose: compose file, or a list in which later files override earlier ones",
 			"./compose.yaml", func() *[]string { return &c().Files })},
-		{"images", false, oneOrMoreSpec("compose: docker save archives and OCI layouts, each PATH or NAME=PATH",
+		{"images", false, stringOrListSpec("compose: docker save archives and OCI layouts, each PATH or NAME=PATH",
 			compose.DefaultArchive, func() *[]string { return &c().Images })},
-		{"profiles", false, oneOrMoreSpec("compose: profiles to enable", "debug",
+		{"profiles", false, stringOrListSpec("compose: profiles to enable", "debug",
 			func() *[]string { return &c().Profiles })},
-		{"env_fallback", false, oneOrMoreSpec("compose: env files that may be missing, each FILE or FILE=REPLACEMENT",
+		{"env_fallback", false, stringOrListSpec("compose: env files that may be missing, each FILE or FILE=REPLACEMENT",
 			".env=.env.example", func() *[]string { return &c().EnvFallback })},
 		{"services", false, services},
 	}
 }
 
 // serviceOverrideSpec returns a spec that decodes the overrides for one Compose service, and passes them to store.
-func serviceSpec(store func(ServiceOverride)) *spec {
+func serviceOverrideSpec(store func(ServiceOverride)) *spec {
 	var o ServiceOverride
 	flag := func(doc string, v **bool) *spec {
 		sp := textSpec(doc, "true", new(string), "true", "false")
-		check := sp.leaf.set
-		sp.leaf.isBool, sp.leaf.set = true, func(t string) error {
+		check := sp.scalar.set
+		sp.scalar.isBool, sp.scalar.set = true, func(t string) error {
 			*v = new(strings.EqualFold(t, "true"))
 			return check(t)
 		}
@@ -72,24 +72,24 @@ func serviceSpec(store func(ServiceOverride)) *spec {
 		{"port", false, intSpec("its client port", "7000", "port %d", 1, 65535, func(v int) { o.Port = v })},
 		{"set", false, replicaSetSpec(&o.Set)},
 		{"leader", false, textSpec("its fixed primary (default: the target's leader)", "db", &o.Leader)},
-		{"ready", false, readySpec(func() *plan.Question { return &o.Ready })},
+		{"ready", false, readinessProbeSpec(func() *plan.Question { return &o.Ready })},
 		{"metrics", false, metricsSpec("its Prometheus endpoint (default for replicas: the target's)", &o.Metrics)},
-		{"data", false, oneOrMoreSpec("directories that become volumes on the node's disk", "/var/lib/db",
+		{"data", false, stringOrListSpec("directories that become volumes on the node's disk", "/var/lib/db",
 			func() *[]string { return &o.Data })},
 	}}
 }
 
 // stringOrListSpec returns a spec that decodes a list of strings, and also accepts a single string.
-func oneOrMoreSpec(doc, example string, dest func() *[]string) *spec {
+func stringOrListSpec(doc, example string, dest func() *[]string) *spec {
 	sp := stringListSpec(doc, example, dest)
-	sp.leaf = &leaf{example: example, set: func(t string) error { *dest() = []string{t}; return nil }}
+	sp.scalar = &scalarSpec{example: example, set: func(t string) error { *dest() = []string{t}; return nil }}
 	return sp
 }
 
 // loadCompose reads the target's compose file into t.Groups, unless that has been done already. file is the name of the
 // scenario file. An error inside the compose file has a position; other errors have only a Path.
 func (t *Target) loadCompose(file string) (errs Errors) {
-	if t.Kind != compose.Kind.Name || slices.ContainsFunc(t.Groups, isService) {
+	if t.Kind != compose.Kind.Name || slices.ContainsFunc(t.Groups, isComposeService) {
 		return nil
 	}
 	shared := *cmp.Or(t.Program, &plan.Program{})
@@ -123,7 +123,7 @@ func (t *Target) loadCompose(file string) (errs Errors) {
 	}
 	r := compose.Resolve(*cmp.Or(t.Compose, &Compose{}), shared, dir)
 	for _, p := range r.Errors {
-		errs = append(errs, composeError(p))
+		errs = append(errs, newComposeError(p))
 	}
 	if errs != nil {
 		return errs
@@ -143,18 +143,18 @@ func (t *Target) loadCompose(file string) (errs Errors) {
 }
 
 // isComposeService reports whether g was created from a service of a compose file.
-func isService(g plan.Group) bool { return g.Program != nil && g.Program.Container != nil }
+func isComposeService(g plan.Group) bool { return g.Program != nil && g.Program.Container != nil }
 
 // newComposeError converts a problem of a compose target to an [Error]. A problem inside a compose file gets an excerpt
 // of that file.
-func composeError(p compose.Problem) *Error {
+func newComposeError(p compose.Problem) *Error {
 	if p.Field != "" {
 		return &Error{Path: "target." + p.Field, Msg: p.Msg, Hint: p.Hint}
 	}
 	e := &Error{File: p.File, Line: p.Line, Col: p.Col, Width: 1, Msg: p.Msg, Hint: p.Hint}
 	if source, err := os.ReadFile(p.File); err == nil {
 		lines := strings.Split(yamldoc.Normalize(source), "\n")
-		e.Excerpt = excerpt(lines, func(line int) int { return line }, p.Line, p.Col, 1)
+		e.Excerpt = formatExcerpt(lines, func(line int) int { return line }, p.Line, p.Col, 1)
 	}
 	return e
 }
@@ -174,8 +174,8 @@ func (doc *document) loadCompose(t *Target, d *decoder) (errs Errors) {
 			continue
 		}
 		if m := d.spanOf(e.Path); e.Line == 0 {
-			e.Line = m.at.Line
-			e.Col = m.at.Col
+			e.Line = m.pos.Line
+			e.Col = m.pos.Col
 			e.Width = m.width
 		}
 		errs[i] = doc.locateError(e)
@@ -203,8 +203,8 @@ func (s *Scenario) validateCompose() (out []problem) {
 		check("target.services."+name+".", t.Compose.Services[name].Ready, plan.Question{})
 	}
 	for _, g := range t.Groups {
-		if isService(g) && g.Program.Leader.Node != t.Program.Leader.Node {
-			check(t.pathOf(g, ""), plan.Question{}, g.Program.Leader)
+		if isComposeService(g) && g.Program.Leader.Node != t.Program.Leader.Node {
+			check(t.groupFieldPath(g, ""), plan.Question{}, g.Program.Leader)
 		}
 	}
 	for i, f := range s.Timeline.Faults {
@@ -212,7 +212,7 @@ func (s *Scenario) validateCompose() (out []problem) {
 			continue
 		}
 		for _, g := range t.selectableGroups(f.On) {
-			if !isService(g) || !g.Program.Container.ReadOnly || compose.HasDisk(g.Program.Container) {
+			if !isComposeService(g) || !g.Program.Container.ReadOnly || compose.HasDisk(g.Program.Container) {
 				continue
 			}
 			service := g.Program.Container.Service

@@ -24,7 +24,7 @@ func faultSpec(fault *Fault) *spec {
 	for _, guess := range []string{"load", "load.burst", "load.ramp", "load.spike", "burst"} {
 		sp.rejectedKeys[guess] = guess + " is not a fault: write timeline.load: [{at: 3s, for: 1s, rate: 5000/s}]"
 	}
-	sp.field("at").spec.optionalWith = "when"
+	sp.findField("at").spec.optionalWithField = "when"
 	sp.beforeDecode = func(n *yamldoc.Node) { fault.Line = n.At.Line }
 	for _, k := range plan.Kinds {
 		sp.oneOf = append(sp.oneOf, k.Name)
@@ -44,7 +44,7 @@ func faultKindNames() []string {
 // faultKindSpec returns the spec that decodes the mapping under a fault kind's name into f. The mapping holds the
 // fault's node selectors, its parameters and its provider (the injection mechanism).
 func faultKindSpec(k plan.Kind, f *Fault) *spec {
-	sp := &spec{doc: k.Doc, validatedOneOf: k.OneOf}
+	sp := &spec{doc: k.Doc, oneOfCheckedByValidation: k.OneOf}
 	sp.beforeDecode = func(*yamldoc.Node) {
 		f.Kind = k.Name
 		f.Params = plan.Params{}
@@ -55,7 +55,7 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec {
 		add("on", true, selectorSpec(
 			"nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, "+
 				"all; a role may be of shard 1 or of key k7", "leader", &f.On))
-		sp.field("on").spec.validatedLater = true
+		sp.findField("on").spec.absenceCheckedByValidation = true
 	default:
 		add("from", false, selectorSpec("senders: a node selector, client, or every pair", "leader", &f.From))
 		add("to", false, selectorSpec("receivers: a node selector, or client", "followers", &f.To))
@@ -70,10 +70,10 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec {
 	for _, p := range k.Params {
 		add(p.Name, p.Required, paramSpec(k, p, &f.Params))
 		if p.Type == plan.Durations {
-			sp.afterDecode = func() (string, error) { return p.Name, f.readTrace(p) }
+			sp.afterDecode = func() (string, error) { return p.Name, f.readDelayTrace(p) }
 		}
 		if p.Type == plan.Rates {
-			sp.afterDecode = func() (string, error) { return p.Name, f.readRates(p) }
+			sp.afterDecode = func() (string, error) { return p.Name, f.readBandwidthTrace(p) }
 		}
 	}
 	add("follow", false, textSpec("role: move the fault when the role moves (default: stay on the node)", "role",
@@ -92,15 +92,15 @@ func parseParam(p plan.Param, t string) (any, error) {
 		v, err := quantity.ParseDuration(t)
 		return int64(v), err
 	case plan.Percent:
-		return wrapAny(quantity.ParsePercent(t))
+		return toAny(quantity.ParsePercent(t))
 	case plan.BitRate:
-		return wrapAny(quantity.ParseBitRate(t))
+		return toAny(quantity.ParseBitRate(t))
 	case plan.ByteSize:
-		return wrapAny(quantity.ParseSize(t))
+		return toAny(quantity.ParseSize(t))
 	case plan.Count:
-		return wrapAny(quantity.ParseCount(t))
+		return toAny(quantity.ParseCount(t))
 	case plan.ByteRate:
-		return wrapAny(quantity.ParseByteRate(t))
+		return toAny(quantity.ParseByteRate(t))
 	case plan.CPUs:
 		_, err := plan.ParseCPUs(t)
 		return t, err
@@ -111,7 +111,7 @@ func parseParam(p plan.Param, t string) (any, error) {
 }
 
 // toAny converts the first result of a typed parse function to any.
-func wrapAny[T any](v T, err error) (any, error) { return v, err }
+func toAny[T any](v T, err error) (any, error) { return v, err }
 
 // checkBounds returns an error if v is outside the bounds of the parameter p.
 func checkBounds(p plan.Param, v any) error {
@@ -139,9 +139,9 @@ func checkBounds(p plan.Param, v any) error {
 		number = float64(longest)
 	}
 	for _, b := range []struct {
-		text string
-		out  func(bound float64) bool
-		word string
+		text       string
+		exceeds    func(bound float64) bool
+		comparison string
 	}{
 		{p.Min, func(b float64) bool { return number < b }, "less than"},
 		{p.Max, func(b float64) bool { return number > b }, "more than"},
@@ -153,8 +153,8 @@ func checkBounds(p plan.Param, v any) error {
 		if err != nil {
 			return fmt.Errorf("bound of %s: %w", p.Name, err)
 		}
-		if b.out(plan.Params{"v": bound}.Float("v")) {
-			err := fmt.Errorf("%s is %s %s", formatParam(p, v), b.word, b.text)
+		if b.exceeds(plan.Params{"v": bound}.Float("v")) {
+			err := fmt.Errorf("%s is %s %s", formatParam(p, v), b.comparison, b.text)
 			if p.Min != "" && p.Max != "" {
 				err = fmt.Errorf("%w; the range is %s to %s", err, p.Min, p.Max)
 			}
@@ -232,8 +232,8 @@ func paramExample(p plan.Param) string {
 var paramPatterns = map[plan.Type]string{
 	plan.Duration: durationPattern, plan.Percent: percentPattern, plan.BitRate: bitRatePattern,
 	plan.ByteSize: sizePattern,
-	plan.Count:    countPattern, plan.ByteRate: byteRatePattern, plan.CPUs: cpusPattern,
-	plan.Limit: limitPattern, plan.Text: ".", plan.Ports: `^[0-9][-0-9, ]*$`,
+	plan.Count:    countPattern, plan.ByteRate: byteRatePattern, plan.CPUs: cpuListPattern,
+	plan.Limit: anyUnitPattern, plan.Text: ".", plan.Ports: `^[0-9][-0-9, ]*$`,
 }
 
 // paramSpec returns a spec that decodes the parameter p of the fault kind k into params. If the kind has a jitter
@@ -242,36 +242,36 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	if p.Type == plan.Flag {
 		return boolSpec(p.Doc, func(v bool) { (*params)[p.Name] = v })
 	}
-	jitter, spread := findParam(k, "jitter")
-	spread = spread && p.Name == "add"
-	sp := &spec{doc: p.Doc, leaf: &leaf{example: paramExample(p), enum: p.Words, pattern: paramPatterns[p.Type]}}
-	if spread {
-		sp.leaf.pattern = spreadPattern
+	jitter, acceptsJitter := findParam(k, "jitter")
+	acceptsJitter = acceptsJitter && p.Name == "add"
+	sp := &spec{doc: p.Doc, scalar: &scalarSpec{example: paramExample(p), enum: p.Words, pattern: paramPatterns[p.Type]}}
+	if acceptsJitter {
+		sp.scalar.pattern = delayWithJitterPattern
 	}
-	sp.leaf.normalize = func(t string) string { return normalizeParam(k.Name, p, t) }
+	sp.scalar.normalize = func(t string) string { return normalizeParam(k.Name, p, t) }
 	switch name := joinPath(k.Name, p.Name); {
 	case slices.Contains(cpuParams, name):
-		sp.leaf.pattern = cpuPattern
+		sp.scalar.pattern = cpuAmountPattern
 	case slices.Contains(rateParams, name):
-		sp.leaf.pattern = countPattern + "|" + ratePattern
+		sp.scalar.pattern = countPattern + "|" + ratePattern
 	case p.Type == plan.Selector || p.Type == plan.CPUs || p.Type == plan.Ports:
-		sp.leaf.separators = []string{","}
+		sp.scalar.separators = []string{","}
 	case p.Type.Recorded():
-		sp.leaf.separators = []string{", "}
+		sp.scalar.separators = []string{", "}
 	}
 	// YAML reads a value without a unit as a number, so the schema must accept numbers for these types.
-	sp.leaf.isNumber = slices.Contains([]plan.Type{plan.Text, plan.Count, plan.CPUs, plan.Limit, plan.Ports}, p.Type)
-	sp.leaf.minValue = 0
-	sp.leaf.maxValue = 1 << 53
+	sp.scalar.isNumber = slices.Contains([]plan.Type{plan.Text, plan.Count, plan.CPUs, plan.Limit, plan.Ports}, p.Type)
+	sp.scalar.minValue = 0
+	sp.scalar.maxValue = 1 << 53
 	if p.Never {
-		sp.leaf.pattern += "|^" + plan.RestartNever + "$"
+		sp.scalar.pattern += "|^" + plan.RestartNever + "$"
 	}
-	sp.leaf.set = func(t string) error {
+	sp.scalar.set = func(t string) error {
 		if p.Never && strings.EqualFold(t, plan.RestartNever) {
 			(*params)[p.Name] = plan.RestartNever
 			return nil
 		}
-		if spread {
+		if acceptsJitter {
 			s, err := quantity.ParseSpread(t)
 			if err != nil {
 				return err
@@ -301,7 +301,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 				e.Choices = append(e.Choices, e.Number+" cores")
 			}
 			e.Keep(func(c string) bool {
-				v, err := parseParam(p, sp.leaf.normalize(c))
+				v, err := parseParam(p, sp.scalar.normalize(c))
 				return err == nil && checkBounds(p, v) == nil
 			})
 		}

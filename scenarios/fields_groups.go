@@ -20,8 +20,8 @@ const maxSetupSteps = 100
 // later in the file, so [Target.readGroups] stores them once the rest of the target is known.
 func groupsSpec() *spec {
 	return &spec{
-		doc:         "node groups by name, in start order; a group overrides fields of the target, and its name is a selector",
-		valueForKey: func(string) *spec { return groupSpec(new(plan.Group), new(Target)) },
+		doc:        "node groups by name, in start order; a group overrides fields of the target, and its name is a selector",
+		specForKey: func(string) *spec { return groupSpec(new(plan.Group), new(Target)) },
 	}
 }
 
@@ -31,7 +31,7 @@ func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 	var after []string
 	afterSpec := stringListSpec("groups whose nodes must be ready before this group starts", "primary",
 		func() *[]string { return &after })
-	afterSpec.leaf = &leaf{example: "primary", set: func(t string) error {
+	afterSpec.scalar = &scalarSpec{example: "primary", set: func(t string) error {
 		after = strings.Fields(strings.ReplaceAll(t, ",", " "))
 		return nil
 	}}
@@ -50,7 +50,7 @@ func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 			{"kind", false, targetKindSpec(&g.Kind)},
 			{"config", false, config},
 			{"restart", false, restartSpec("restart policy that replaces the target's", &g.Restart)},
-			{"resources", false, limitsSpec("resources that replace the target's", &groupTarget.Resources, plan.AllNodes)},
+			{"resources", false, resourceLimitsSpec("resources that replace the target's", &groupTarget.Resources, plan.AllNodes)},
 			{"metrics", false, metricsSpec("Prometheus endpoint of its nodes (default for replicas: the target's)",
 				&g.Metrics)},
 		}, programFields(groupTarget)...),
@@ -68,7 +68,7 @@ func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 			return "", nil
 		},
 	}
-	sp.field("port").spec = intSpec("client port of each node; 0 for a non-replica that has none", "7000",
+	sp.findField("port").spec = intSpec("client port of each node; 0 for a non-replica that has none", "7000",
 		"port %d", 0, 65535, func(v int) { groupTarget.ensureProgram().Port = v })
 	return sp
 }
@@ -131,11 +131,11 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 func setupSpec(steps *[]plan.Step) *spec {
 	const example = "psql -c 'create table t (i int)'"
 	doc := "commands that run once, in order, when all nodes are ready"
-	return &spec{doc: doc, maxItems: maxSetupSteps, item: func(int) *spec {
+	return &spec{doc: doc, maxItems: maxSetupSteps, itemSpec: func(int) *spec {
 		*steps = append(*steps, plan.Step{})
 		s := &(*steps)[len(*steps)-1]
 		command := scriptSpec("command to run in each selected node", example, func() *[]string { return &s.Command })
-		return &spec{doc: "a setup step, or only its command", leaf: command.leaf, fields: []field{
+		return &spec{doc: "a setup step, or only its command", scalar: command.scalar, fields: []field{
 			{"on", false, selectorSpec("nodes to run it on (default: the first replica)", "primary", &s.On)},
 			{"command", true, command},
 			{"retry", false, boolSpec("repeat it until it succeeds, within start_timeout", func(v bool) { s.Retry = v })},
@@ -143,13 +143,13 @@ func setupSpec(steps *[]plan.Step) *spec {
 	}}
 }
 
-// timeoutSpec returns a spec that decodes a positive duration of at most maxRunLength into v.
+// timeoutSpec returns a spec that decodes a positive duration of at most maxRunDuration into v.
 func timeoutSpec(doc string, v *time.Duration) *spec {
 	sp := durationSpec(doc, "2m", v)
-	parse := sp.leaf.set
-	sp.leaf.set = func(t string) error {
+	parse := sp.scalar.set
+	sp.scalar.set = func(t string) error {
 		err := parse(t)
-		if err == nil && (*v <= 0 || *v > maxRunLength) {
+		if err == nil && (*v <= 0 || *v > maxRunDuration) {
 			return fmt.Errorf("%s is out of range (1ms to 24h)", t)
 		}
 		return err
@@ -157,9 +157,9 @@ func timeoutSpec(doc string, v *time.Duration) *spec {
 	return sp
 }
 
-// stripGroup converts the path of a group's field to the path of the same field in the target. For example,
+// stripGroupFromPath converts the path of a group's field to the path of the same field in the target. For example,
 // target.groups.pool.env becomes target.env.
-func stripGroup(path string) string {
+func stripGroupFromPath(path string) string {
 	if rest, ok := strings.CutPrefix(path, "target.groups."); ok {
 		if _, field, ok := strings.Cut(rest, "."); ok {
 			return "target." + field
@@ -170,7 +170,7 @@ func stripGroup(path string) string {
 
 // withNodeCountFromGroups returns t with Nodes set to the number of replicas in its node groups. If no group consists
 // of replicas, Nodes is unchanged.
-func (t Target) withGroups() Target {
+func (t Target) withNodeCountFromGroups() Target {
 	if slices.ContainsFunc(t.Groups, func(g plan.Group) bool { return g.Serves }) {
 		t.Nodes = 0
 	}

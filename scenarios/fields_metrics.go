@@ -26,14 +26,14 @@ func metricsSpec(doc string, v **plan.Scrape) *spec {
 		}
 		return *v
 	}
-	endpoint := &leaf{example: endpointExample, set: func(t string) (err error) {
+	endpoint := &scalarSpec{example: endpointExample, set: func(t string) (err error) {
 		scrape().Port, scrape().Path, err = parseEndpoint(t)
 		return err
 	}}
 	var every time.Duration
 	interval := timeoutSpec("time between two scrapes, rounded to 100ms (default 1s)", &every)
-	parse := interval.leaf.set
-	interval.leaf.example, interval.leaf.set = "1s", func(t string) error {
+	parse := interval.scalar.set
+	interval.scalar.example, interval.scalar.set = "1s", func(t string) error {
 		err := parse(t)
 		scrape().Every = every
 		if err == nil && every < minScrapeInterval {
@@ -41,12 +41,12 @@ func metricsSpec(doc string, v **plan.Scrape) *spec {
 		}
 		return err
 	}
-	keep := oneOrMoreSpec("metric names to record, in which * matches any text (default: all)", "etcd_disk_*",
+	keep := stringOrListSpec("metric names to record, in which * matches any text (default: all)", "etcd_disk_*",
 		func() *[]string { return &scrape().Keep })
 	return &spec{
-		doc: doc, leaf: endpoint,
+		doc: doc, scalar: endpoint,
 		fields: []field{
-			{"endpoint", true, &spec{doc: "port and path on each node", leaf: endpoint}},
+			{"endpoint", true, &spec{doc: "port and path on each node", scalar: endpoint}},
 			{"interval", false, interval},
 			{"keep", false, keep},
 		},

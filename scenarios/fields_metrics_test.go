@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestMetricsEndpoints(t *testing.T) {
+func TestMetricsEndpointIsParsedIntoPortAndPath(t *testing.T) {
 	for text, want := range map[string]string{
 		":9100/metrics":                     "9100 /metrics",
 		"9100":                              "9100 /metrics",

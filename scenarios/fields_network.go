@@ -35,9 +35,9 @@ func networkSpec(n *plan.Network) *spec {
 			quantity.ParseBitRate)},
 		{"queue", false, sizeSpec("size of the queue before the rate limit; further packets are dropped",
 			"256KiB", &n.Queue, quantity.ParseSize)},
-		{"congestion", false, &spec{doc: "TCP congestion control on every link (default cubic)", leaf: &leaf{
-			example: "cubic", pattern: congestionPattern, normalize: strings.ToLower, set: func(t string) error {
-				if !validCongestion().MatchString(t) {
+		{"congestion", false, &spec{doc: "TCP congestion control on every link (default cubic)", scalar: &scalarSpec{
+			example: "cubic", pattern: congestionNamePattern, normalize: strings.ToLower, set: func(t string) error {
+				if !congestionNameRegexp().MatchString(t) {
 					return fmt.Errorf("%q is not the name of a congestion control algorithm, such as cubic", t)
 				}
 				n.Congestion = t
@@ -47,14 +47,14 @@ func networkSpec(n *plan.Network) *spec {
 		{"mtu", false, intSpec("maximum packet size in bytes (default 1500)", "1500",
 			"MTU %d", minMTU, maxMTU, func(v int) { n.MTU = v })},
 		{"regions", false, regionsSpec(n)},
-		{"delays", false, delaysSpec(n)},
+		{"delays", false, linkDelaysSpec(n)},
 	}
-	sp.field("limit").spec.leaf.normalize = quantity.AsBitRate
+	sp.findField("limit").spec.scalar.normalize = quantity.AsBitRate
 	return sp
 }
 
 // ensureTopology returns the network's topology, and creates it on first use.
-func topologyOf(n *plan.Network) *plan.Topology {
+func ensureTopology(n *plan.Network) *plan.Topology {
 	if n.Topology == nil {
 		n.Topology = &plan.Topology{Regions: map[string][]string{}}
 	}
@@ -63,7 +63,7 @@ func topologyOf(n *plan.Network) *plan.Topology {
 
 // namesSpec returns a spec that decodes one name or a list of names, and passes the names to set.
 func namesSpec(doc, example string, set func([]string)) *spec {
-	return &spec{doc: doc, leaf: &leaf{example: example, separators: []string{","}, set: func(t string) error {
+	return &spec{doc: doc, scalar: &scalarSpec{example: example, separators: []string{","}, set: func(t string) error {
 		names := strings.Fields(strings.ReplaceAll(normalizeSelector(t), ",", " "))
 		if len(names) == 0 {
 			return errors.New("the value is empty")
@@ -77,18 +77,18 @@ func namesSpec(doc, example string, set func([]string)) *spec {
 func regionsSpec(n *plan.Network) *spec {
 	return &spec{
 		doc: "regions by name, for delays and for the selectors of faults",
-		valueForKey: func(name string) *spec {
+		specForKey: func(name string) *spec {
 			return namesSpec("nodes, groups, and client for the load", "n1, n2, client",
-				func(names []string) { topologyOf(n).Regions[name] = names })
+				func(names []string) { ensureTopology(n).Regions[name] = names })
 		},
 	}
 }
 
 // linkDelaysSpec returns the spec that decodes network.delays, which lists the latencies of individual links.
-func delaysSpec(n *plan.Network) *spec {
+func linkDelaysSpec(n *plan.Network) *spec {
 	const doc = "latency of particular links, in place of delay and jitter; the last entry for a link applies"
-	return &spec{doc: doc, maxItems: maxDelays, item: func(int) *spec {
-		top := topologyOf(n)
+	return &spec{doc: doc, maxItems: maxLinkDelays, itemSpec: func(int) *spec {
+		top := ensureTopology(n)
 		top.Delays = append(top.Delays, plan.LinkDelay{})
 		d := &top.Delays[len(top.Delays)-1]
 		return &spec{doc: "a link delay", oneOf: []string{"delay", "rtt"}, oneOfNoun: "latency", fields: []field{
@@ -109,20 +109,20 @@ func delaysSpec(n *plan.Network) *spec {
 
 const (
 	// maxLinkDelays allows one entry of network.delays for each directed link among the nodes and the client.
-	maxDelays = (maxNodes + 1) * maxNodes
+	maxLinkDelays = (maxNodes + 1) * maxNodes
 
-	congestionPattern        = `^[A-Za-z0-9_-]{1,15}$`
-	minMTU, maxMTU           = 1280, 9000
-	defaultMTU               = 1500
-	minLinkRate, maxLinkRate = 8_000, 100_000_000_000
-	minQueueBytes            = 3000
-	maxQueueBytes            = 64 << 20
+	congestionNamePattern                = `^[A-Za-z0-9_-]{1,15}$`
+	minMTU, maxMTU                       = 1280, 9000
+	defaultMTU                           = 1500
+	minLinkBitsPerSec, maxLinkBitsPerSec = 8_000, 100_000_000_000
+	minQueueBytes                        = 3000
+	maxQueueBytes                        = 64 << 20
 )
 
-var validCongestion = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(congestionPattern) })
+var congestionNameRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(congestionNamePattern) })
 
 // validateNetwork validates the baseline network settings, which apply without any fault.
-func networkProblems(n plan.Network) (out []problem) {
+func validateNetwork(n plan.Network) (out []problem) {
 	add := func(field, format string, a ...any) {
 		out = append(out, problem{path: "network." + field, msg: fmt.Sprintf(format, a...)})
 	}
@@ -131,14 +131,14 @@ func networkProblems(n plan.Network) (out []problem) {
 	if n.Jitter > n.Delay && n.Delay >= 0 {
 		add("jitter", "%s is more than the delay of %s, which would mean negative delays", quantity.Duration(n.Jitter),
 			quantity.Duration(n.Delay))
-		out[len(out)-1].hint = "write " + durationField("jitter", n.Delay)
+		out[len(out)-1].hint = "write " + formatDurationField("jitter", n.Delay)
 		if n.Jitter <= time.Minute {
-			out[len(out)-1].hint += ", or " + durationField("delay", n.Jitter)
+			out[len(out)-1].hint += ", or " + formatDurationField("delay", n.Jitter)
 		}
 	}
-	if n.Rate != 0 && (n.Rate < minLinkRate || n.Rate > maxLinkRate) {
+	if n.Rate != 0 && (n.Rate < minLinkBitsPerSec || n.Rate > maxLinkBitsPerSec) {
 		add("limit", "%s is out of range (%s to %s)",
-			quantity.BitRate(n.Rate), quantity.BitRate(minLinkRate), quantity.BitRate(maxLinkRate))
+			quantity.BitRate(n.Rate), quantity.BitRate(minLinkBitsPerSec), quantity.BitRate(maxLinkBitsPerSec))
 	}
 	switch {
 	case n.Queue != 0 && n.Rate == 0:
@@ -150,7 +150,7 @@ func networkProblems(n plan.Network) (out []problem) {
 	if n.MTU != 0 && (n.MTU < minMTU || n.MTU > maxMTU) {
 		add("mtu", "%d is out of range (%d to %d)", n.MTU, minMTU, maxMTU)
 	}
-	if n.Congestion != "" && !validCongestion().MatchString(n.Congestion) {
+	if n.Congestion != "" && !congestionNameRegexp().MatchString(n.Congestion) {
 		add("congestion", "%q is not the name of a congestion control algorithm", n.Congestion)
 	}
 	known := n.Profile == ""
@@ -165,7 +165,7 @@ func networkProblems(n plan.Network) (out []problem) {
 
 // validateMTUFaults rejects a net.mtu fault whose size is at least the network's MTU, because no packet can exceed that
 // size.
-func (s *Scenario) mtuProblems() (out []problem) {
+func (s *Scenario) validateMTUFaults() (out []problem) {
 	mtu := cmp.Or(s.Network.MTU, defaultMTU)
 	for i, f := range s.Timeline.Faults {
 		if size := int(f.Params.Float("size_bytes")); f.Kind == "net.mtu" && size >= mtu {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestParseNetworkSettings(t *testing.T) {
+func TestNetworkSettingsAreParsedAndRangeChecked(t *testing.T) {
 	const file = "version: 1\nname: x\nnetwork: %s\nworkload: {load: {rate: 1/s}}\ntimeline: {baseline: 1s}\nexpect: [linearizable]\n"
 	for _, tt := range []struct {
 		text string

@@ -54,21 +54,21 @@ func profileSpec(profile **plan.Profile) *spec {
 				return v / 100, err
 			})},
 		{"trace", false, parsedSpec("intensity curve: TIME SEVERITY, TIME SEVERITY, ... from the fault's start; the "+
-			"last value holds", "0s 10%, 2s 100%, 4s 0%", "", &p.Trace, parseTrace)},
+			"last value holds", "0s 10%, 2s 100%, 4s 0%", "", &p.Trace, parseIntensityTrace)},
 	}
-	sp.field("trace").spec.leaf.separators = []string{", ", " "}
+	sp.findField("trace").spec.scalar.separators = []string{", ", " "}
 	return sp
 }
 
 // tracePointRegexp matches one point of an intensity curve, such as "2s 50%", and captures its time and its intensity.
 // It splits the text before the last number, because both parts may contain spaces.
-var tracePoint = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*(\S.*)\s([-+0-9.].*)$`) })
+var tracePointRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*(\S.*)\s([-+0-9.].*)$`) })
 
 // parseIntensityTrace parses an intensity curve such as "0s 10%, 2s 100%". The times must increase.
-func parseTrace(text string) ([]plan.Point, error) {
+func parseIntensityTrace(text string) ([]plan.Point, error) {
 	var out []plan.Point
 	for i, item := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\n' }) {
-		m := tracePoint().FindStringSubmatch(item)
+		m := tracePointRegexp().FindStringSubmatch(item)
 		if m == nil {
 			return nil, fmt.Errorf("point %d: %q is not TIME SEVERITY, such as 2s 50%%", i+1, strings.TrimSpace(item))
 		}
@@ -102,7 +102,9 @@ func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 	if p == nil {
 		return nil
 	}
-	reject := func(field, msg string, remedies ...remedy) { out = append(out, profileProblem(field, msg, remedies)) }
+	reject := func(field, msg string, remedies ...remedy) {
+		out = append(out, newProfileProblem(field, msg, remedies))
+	}
 	switch {
 	case f.Params.Has("idle_ns"):
 		reject("", "a fault with idle cannot have a profile", remedy{"no profile"})
@@ -114,21 +116,23 @@ func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 		reject("", fmt.Sprintf("%s is either on or off, so its intensity cannot vary", k.Name),
 			remedy{"profile: {flap: 2s}"})
 	}
-	return append(out, profileProblems(p, f.For)...)
+	return append(out, validateProfileSettings(p, f.For)...)
 }
 
 // newProfileProblem returns a problem at the given field of an intensity profile.
-func profileProblem(field, msg string, remedies []remedy) problem {
+func newProfileProblem(field, msg string, remedies []remedy) problem {
 	return problem{path: joinPath("profile", field), msg: msg, remedies: remedies, dependsOn: []string{"profile"}}
 }
 
 // validateProfileSettings validates the intensity profile of a fault or a load entry that lasts for length. Each
 // returned problem has at least one suggested correction in its remedies.
-func profileProblems(p *plan.Profile, length time.Duration) (out []problem) {
+func validateProfileSettings(p *plan.Profile, length time.Duration) (out []problem) {
 	if p == nil {
 		return nil
 	}
-	reject := func(field, msg string, remedies ...remedy) { out = append(out, profileProblem(field, msg, remedies)) }
+	reject := func(field, msg string, remedies ...remedy) {
+		out = append(out, newProfileProblem(field, msg, remedies))
+	}
 	if (p.Step > 0) != (p.Every > 0) {
 		reject("", "step and every must be set together", remedy{"profile: {step: 5, every: 2s}"})
 	}
@@ -138,11 +142,11 @@ func profileProblems(p *plan.Profile, length time.Duration) (out []problem) {
 	if length > 0 {
 		if longest := max(p.Ramp, p.Sine, p.Flap, time.Duration(p.Step)*p.Every); longest > length {
 			reject("", fmt.Sprintf("for %s is shorter than the profile's %s, so full intensity could not be verified",
-				quantity.Duration(length), quantity.Duration(longest)), longerFor(longest))
+				quantity.Duration(length), quantity.Duration(longest)), longerDurationRemedy(longest))
 		}
 		if n := len(p.Trace); n > 0 && p.Trace[n-1].At >= length {
 			reject("trace", fmt.Sprintf("for %s ends before the trace's last point at %s", quantity.Duration(length),
-				quantity.Duration(p.Trace[n-1].At)), longerFor(p.Trace[n-1].At+time.Second))
+				quantity.Duration(p.Trace[n-1].At)), longerDurationRemedy(p.Trace[n-1].At+time.Second))
 		}
 	}
 	return out

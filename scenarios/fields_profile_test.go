@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestParseFaultProfiles(t *testing.T) {
+func TestFaultIntensityProfilesAreParsedAndValidated(t *testing.T) {
 	for _, tt := range []struct {
 		fault string
 		want  *plan.Profile

@@ -21,7 +21,7 @@ func (t *Target) ensureProgram() *plan.Program {
 // programFields returns the YAML fields that describe a user's program. They apply to a target of kind exec.
 func programFields(t *Target) []field {
 	p := t.ensureProgram
-	image := &leaf{example: "./rootfs", set: func(v string) error { p().Image = v; return nil }}
+	image := &scalarSpec{example: "./rootfs", set: func(v string) error { p().Image = v; return nil }}
 	return []field{
 		{"command", false, commandSpec(
 			"exec: command line of each node, with placeholders like {name}, {ip}, {data} and {peers <ip>:7000}",
@@ -39,16 +39,16 @@ func programFields(t *Target) []field {
 		{"env", false, stringMapSpec("exec: environment variables", func() *map[string]string { return &p().Env })},
 		{"files", false, stringMapSpec("exec: files to create in each node's sandbox, by path; may contain placeholders",
 			func() *map[string]string { return &p().Files })},
-		{"ready", false, readySpec(func() *plan.Question { return &p().Ready })},
-		{"leader", false, leaderSpec(func() *plan.Question { return &p().Leader })},
-		{"leaders", false, leadersSpec(p)},
+		{"ready", false, readinessProbeSpec(func() *plan.Question { return &p().Ready })},
+		{"leader", false, leaderProbeSpec(func() *plan.Question { return &p().Leader })},
+		{"leaders", false, leaderCountSpec(p)},
 		{"guarantees", false, guaranteesSpec(p)},
 		{"show", false, stringListSpec("exec: additional host files and directories to mount read-only", "./certificates",
 			func() *[]string { return &p().Show })},
 		{"image", false, &spec{
-			doc: "exec: directory with an unpacked container image, used as the root file system", leaf: image,
+			doc: "exec: directory with an unpacked container image, used as the root file system", scalar: image,
 		}},
-		{"rootfs", false, &spec{doc: "exec: alias of image", leaf: image}},
+		{"rootfs", false, &spec{doc: "exec: alias of image", scalar: image}},
 		{"tmp_size", false, tmpfsSizeSpec("exec: size of /tmp (default 1GiB)", func(v int64) { p().TmpBytes = v })},
 		{"shm_size", false, tmpfsSizeSpec("exec: size of /dev/shm (default 1GiB)", func(v int64) { p().ShmBytes = v })},
 	}
@@ -83,7 +83,7 @@ func guaranteesSpec(p func() *plan.Program) *spec {
 // commandSpec returns a spec that decodes a command, which is written as one string or as a list of arguments.
 func commandSpec(doc, example string, dest func() *[]string) *spec {
 	sp := stringListSpec(doc, example, dest)
-	sp.leaf = &leaf{example: example, set: func(t string) (err error) {
+	sp.scalar = &scalarSpec{example: example, set: func(t string) (err error) {
 		*dest(), err = program.Split(t)
 		return err
 	}}
@@ -93,7 +93,7 @@ func commandSpec(doc, example string, dest func() *[]string) *spec {
 // scriptSpec is like [commandSpec], but a command that is written as one string may use shell syntax.
 func scriptSpec(doc, example string, dest func() *[]string) *spec {
 	sp := commandSpec(doc+"; as a string it may use shell syntax", example, dest)
-	sp.leaf.set = func(t string) (err error) {
+	sp.scalar.set = func(t string) (err error) {
 		*dest(), err = program.Script(t)
 		return err
 	}
@@ -103,8 +103,8 @@ func scriptSpec(doc, example string, dest func() *[]string) *spec {
 // stringListSpec returns a spec that decodes a list of strings. The decoded list replaces any list that a node group
 // has inherited from the target.
 func stringListSpec(doc, example string, dest func() *[]string) *spec {
-	return &spec{doc: doc, maxItems: 1000, beforeDecode: func(*yamldoc.Node) { *dest() = nil }, item: func(int) *spec {
-		return &spec{doc: "list item", leaf: &leaf{example: example, set: func(t string) error {
+	return &spec{doc: doc, maxItems: 1000, beforeDecode: func(*yamldoc.Node) { *dest() = nil }, itemSpec: func(int) *spec {
+		return &spec{doc: "list item", scalar: &scalarSpec{example: example, set: func(t string) error {
 			*dest() = append(*dest(), t)
 			return nil
 		}}}
@@ -113,8 +113,8 @@ func stringListSpec(doc, example string, dest func() *[]string) *spec {
 
 // stringMapSpec returns a spec that decodes a mapping from user-chosen names to strings.
 func stringMapSpec(doc string, dest func() *map[string]string) *spec {
-	return &spec{doc: doc, valueForKey: func(name string) *spec {
-		return &spec{doc: "value", leaf: &leaf{example: "text", set: func(t string) error {
+	return &spec{doc: doc, specForKey: func(name string) *spec {
+		return &spec{doc: "value", scalar: &scalarSpec{example: "text", set: func(t string) error {
 			if *dest() == nil {
 				*dest() = map[string]string{}
 			}
@@ -125,7 +125,7 @@ func stringMapSpec(doc string, dest func() *map[string]string) *spec {
 }
 
 // readinessProbeSpec returns a spec that decodes the probe that determines whether a node is ready.
-func readySpec(probe func() *plan.Question) *spec {
+func readinessProbeSpec(probe func() *plan.Question) *spec {
 	sp := probeSpec("exec: readiness probe (default: a TCP connection to the port)", probe)
 	sp.fields = append(sp.fields,
 		field{"tcp", false, intSpec("port that accepts connections once the node is ready", "8080",
@@ -137,11 +137,11 @@ func readySpec(probe func() *plan.Question) *spec {
 }
 
 // leaderProbeSpec returns a spec that decodes either the probe that finds the leader, or the names of fixed leaders.
-func leaderSpec(probe func() *plan.Question) *spec {
+func leaderProbeSpec(probe func() *plan.Question) *spec {
 	sp := probeSpec("exec: the fixed primaries (nodes or groups), or a query that returns leader, true or "+
 		"primary on the leader, or the leader's name or address", probe)
-	sp.leaf = lazyTextSpec("", "n1", func() *string { return &probe().Node }).leaf
-	sp.leaf.separators = []string{","}
+	sp.scalar = lazyTextSpec("", "n1", func() *string { return &probe().Node }).scalar
+	sp.scalar.separators = []string{","}
 	return sp
 }
 
@@ -171,5 +171,5 @@ func probeSpec(doc string, probe func() *plan.Question) *spec {
 // lazyTextSpec returns a spec that decodes a string. It calls dest only when the file sets the value, so dest may
 // create the struct that holds the string.
 func lazyTextSpec(doc, example string, dest func() *string) *spec {
-	return &spec{doc: doc, leaf: &leaf{example: example, set: func(t string) error { *dest() = t; return nil }}}
+	return &spec{doc: doc, scalar: &scalarSpec{example: example, set: func(t string) error { *dest() = t; return nil }}}
 }

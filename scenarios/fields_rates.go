@@ -10,7 +10,7 @@ import (
 )
 
 // readBandwidthTrace is like [Fault.readDelayTrace], but for a trace of bandwidth limits over time.
-func (f *Fault) readRates(p plan.Param) error {
+func (f *Fault) readBandwidthTrace(p plan.Param) error {
 	text := f.Params.String(p.Name)
 	name, isFile := strings.CutPrefix(text, "@")
 	data := []byte(strings.ReplaceAll(text, ",", "\n"))

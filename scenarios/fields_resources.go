@@ -11,11 +11,13 @@ import (
 
 // resourcesSpec returns the spec that decodes target.resources into m.
 func resourcesSpec(m *plan.ResourceMap) *spec {
-	sp := limitsSpec("CPU, memory, open files and disk of each node from its start; faults add to them", m,
+	sp := resourceLimitsSpec("CPU, memory, open files and disk of each node from its start; faults add to them", m,
 		plan.AllNodes)
 	sp.fields = append(sp.fields, field{"overrides", false, &spec{
-		doc:         "resources of single nodes or groups, by name",
-		valueForKey: func(name string) *spec { return limitsSpec("resources of a node or a group", m, strings.ToLower(name)) },
+		doc: "resources of single nodes or groups, by name",
+		specForKey: func(name string) *spec {
+			return resourceLimitsSpec("resources of a node or a group", m, strings.ToLower(name))
+		},
 	}})
 	return sp
 }
@@ -23,15 +25,15 @@ func resourcesSpec(m *plan.ResourceMap) *spec {
 // resourceLimitsSpec returns a spec that decodes the resource limits of the node or group called name into m. Each
 // limit accepts the same values as the fault that uses the same mechanism. For example, cpu accepts the values of
 // cpu.quota.
-func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
+func resourceLimitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 	faultParam := func(kind, parameter, doc, example string, toResources func(float64) plan.Resources) *spec {
 		k, _ := plan.KindNamed(kind)
 		p, _ := findParam(k, parameter)
 		k.Params = nil // Hide the kind's jitter parameter from paramSpec, because a resource limit has no jitter.
 		params := plan.Params{}
 		sp := paramSpec(k, p, &params)
-		parse := sp.leaf.set
-		sp.doc, sp.leaf.example, sp.leaf.set = doc, example, func(t string) error {
+		parse := sp.scalar.set
+		sp.doc, sp.scalar.example, sp.scalar.set = doc, example, func(t string) error {
 			if err := parse(t); err != nil {
 				return err
 			}
@@ -42,16 +44,16 @@ func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 	}
 	cpu := faultParam("cpu.quota", "percent", "CPU limit: 1.5 (CPUs), 500m or 50%", "500m",
 		func(v float64) plan.Resources { return plan.Resources{CPU: v} })
-	cpu.leaf.normalize = func(t string) string { return quantity.AsCPUPercent(withUnit(t, " cpu")) }
-	cpu.otherForms = []*spec{{leaf: &leaf{example: "1", isNumber: true, maxValue: 64}}}
+	cpu.scalar.normalize = func(t string) string { return quantity.AsCPUPercent(withDefaultUnit(t, " cpu")) }
+	cpu.extraSchemaForms = []*spec{{scalar: &scalarSpec{example: "1", isNumber: true, maxValue: 64}}}
 	memory := faultParam("memory.limit", "limit", "memory limit, page cache included; the node cannot swap", "512Mi",
 		func(v float64) plan.Resources { return plan.Resources{MemoryBytes: int64(v)} })
-	memory.leaf.normalize = func(t string) string { return quantity.AsSize(withUnit(t, "B")) }
-	memory.otherForms = []*spec{{leaf: &leaf{example: "536870912", isNumber: true, maxValue: 1 << 53}}}
+	memory.scalar.normalize = func(t string) string { return quantity.AsSize(withDefaultUnit(t, "B")) }
+	memory.extraSchemaForms = []*spec{{scalar: &scalarSpec{example: "536870912", isNumber: true, maxValue: 1 << 53}}}
 	bandwidth := faultParam("disk.rate", "limit", "throughput of reads and writes together", "125MiB/s",
 		func(v float64) plan.Resources { return plan.Resources{Bandwidth: int64(v)} })
-	bandwidth.leaf.pattern += "|^" + numberPattern + `[kmg]i(/s)?$`
-	bandwidth.leaf.normalize = func(t string) string {
+	bandwidth.scalar.pattern += "|^" + numberPattern + `[kmg]i(/s)?$`
+	bandwidth.scalar.normalize = func(t string) string {
 		// Accept Kubernetes notation, such as 125Mi.
 		if size := strings.TrimSuffix(t, "/s"); strings.HasSuffix(strings.ToLower(size), "i") {
 			return size + "B/s"
@@ -86,7 +88,7 @@ func addResources(m *plan.ResourceMap, name string, r plan.Resources) {
 
 // withDefaultUnit appends unit to t if t is a number without a unit. Callers pass the unit that Kubernetes implies for
 // such a number.
-func withUnit(t, unit string) string {
+func withDefaultUnit(t, unit string) string {
 	if v, err := strconv.ParseFloat(t, 64); err == nil {
 		return strconv.FormatFloat(v, 'f', -1, 64) + unit
 	}

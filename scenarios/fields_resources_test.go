@@ -15,10 +15,10 @@ func resolveWithLine(text, faults string) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return resolve(s, 1, "", noOps)
+	return resolve(s, 1, "", describeNoOps)
 }
 
-func TestParseResourceLimits(t *testing.T) {
+func TestNodeResourceLimitsAreParsedWithUnitsAndOverrides(t *testing.T) {
 	for _, tt := range []struct {
 		text string
 		want plan.Resources // expected resources of node n3
@@ -45,7 +45,7 @@ func TestParseResourceLimits(t *testing.T) {
 	}
 }
 
-func TestLinkDelays(t *testing.T) {
+func TestDelayOfALinkComesFromTheLastMatchingRule(t *testing.T) {
 	p, err := resolveWithLine(`network:
   delay: 1ms
   regions: {east: [n1, n2, client], west: n3}
@@ -71,7 +71,7 @@ target: {nodes: 4}`, ", faults: [{at: 0s, for: 1s, net.partition: {split: east |
 	}
 }
 
-func TestInvalidResourcesAndDelays(t *testing.T) {
+func TestInvalidResourceLimitsRegionsAndLinkDelaysAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		"target: {resources: {cpu: 0}}":                                   "1%",
 		"target: {resources: {memory: 512}}":                              "1MiB",

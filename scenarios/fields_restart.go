@@ -23,7 +23,7 @@ var restartPolicyAliases = map[string]string{
 // options.
 func restartSpec(doc string, v **plan.Restart) *spec {
 	r := &plan.Restart{Policy: plan.RestartOnFailure}
-	policy := &leaf{
+	policy := &scalarSpec{
 		example: plan.RestartOnFailure, enum: restartPolicies,
 		normalize: func(t string) string { return cmp.Or(restartPolicyAliases[strings.ToLower(t)], strings.ToLower(t)) },
 		set: func(t string) error {
@@ -33,9 +33,9 @@ func restartSpec(doc string, v **plan.Restart) *spec {
 		},
 	}
 	delay := timeoutSpec("pause before each restart (default: from 100ms, doubled each time)", &r.Delay)
-	delay.leaf.example = "1s"
-	return &spec{doc: doc, leaf: policy, beforeDecode: func(*yamldoc.Node) { *v = r }, fields: []field{
-		{"policy", false, &spec{doc: "on-failure (default) ignores exit code 0, and always does not", leaf: policy}},
+	delay.scalar.example = "1s"
+	return &spec{doc: doc, scalar: policy, beforeDecode: func(*yamldoc.Node) { *v = r }, fields: []field{
+		{"policy", false, &spec{doc: "on-failure (default) ignores exit code 0, and always does not", scalar: policy}},
 		{"delay", false, delay},
 		{"max", false, intSpec("limit of restarts in a row, until a process has run for 10s (default: none)", "5",
 			"%d restarts", 1, 1_000_000, func(n int) { r.Max = n })},
@@ -44,7 +44,7 @@ func restartSpec(doc string, v **plan.Restart) *spec {
 
 // validateRestartPolicies checks the restart policies of a target that was built in Go code. For a scenario file, the
 // decoder has checked them already.
-func (t *Target) validateRestarts() (out []problem) {
+func (t *Target) validateRestartPolicies() (out []problem) {
 	check := func(path string, r *plan.Restart) {
 		if r != nil && (!slices.Contains(restartPolicies, r.Policy) || r.Delay < 0 || r.Max < 0) {
 			out = append(out, problem{
@@ -61,11 +61,11 @@ func (t *Target) validateRestarts() (out []problem) {
 
 // neverRestartFaultDuration is the default duration of a fault with restart: never. It is long enough for a typical
 // failover.
-const staysDownLength = 5 * time.Second
+const neverRestartFaultDuration = 5 * time.Second
 
 // validateNeverRestartFaults rejects a fault with restart: never if it leaves no replica running, or if a later fault
 // selects the same node by name.
-func (s *Scenario) validateStaysDown() (out []problem) {
+func (s *Scenario) validateNeverRestartFaults() (out []problem) {
 	for i, f := range s.Timeline.Faults {
 		if !f.Params.StaysDown() {
 			continue

@@ -22,7 +22,7 @@ func shardsSpec(v *plan.Slots) *spec {
 		"%d shards", 1, slots.MaxShards, func(n int) { *v = redis.CreatedSlots(n) })
 	sp.maxItems = slots.MaxShards
 	sp.beforeDecode = func(*yamldoc.Node) { *v = nil }
-	sp.item = func(int) *spec {
+	sp.itemSpec = func(int) *spec {
 		return intSpec("first slot of a shard", "0", "slot %d", 0, plan.SlotCount-1, func(n int) { *v = append(*v, n) })
 	}
 	return sp
@@ -32,13 +32,13 @@ func shardsSpec(v *plan.Slots) *spec {
 // protocol.
 func (t *Target) queriesRedisRoles() bool {
 	all := t.replicaPrograms()
-	return len(all) > 0 && t.protocol() == redis.Protocol && !all[0].Leader.Asked() &&
+	return len(all) > 0 && t.clientProtocol() == redis.Protocol && !all[0].Leader.Asked() &&
 		all[0].Leaders != cluster.NoLeader
 }
 
 // withInferredSlots returns t with the hash slot ranges of a Redis Cluster, which it infers from t's commands and
 // files. It returns t unchanged if t declares the ranges.
-func (t Target) withSlots() Target {
+func (t Target) withInferredSlots() Target {
 	if t.Slots != nil || !t.queriesRedisRoles() {
 		return t
 	}

@@ -72,15 +72,15 @@ func targetSpec(t *Target) *spec {
 
 // targetKindSpec returns a spec that decodes the name of a target kind, such as etcd, and rejects unknown names.
 func targetKindSpec(v *string) *spec {
-	sp := lowerCased(textSpec("target kind: "+strings.Join(target.Names(), ", "), target.Default, v))
-	sp.leaf.set = func(t string) error { *v = t; return validateTarget(t) }
+	sp := withLowerCasing(textSpec("target kind: "+strings.Join(target.Names(), ", "), target.Default, v))
+	sp.scalar.set = func(t string) error { *v = t; return validateTargetKind(t) }
 	return sp
 }
 
-func validateTarget(kind string) error {
+func validateTargetKind(kind string) error {
 	if _, ok := target.Named(kind); ok {
 		return nil
 	}
-	return unknownWord(fmt.Sprintf("unknown target %q", kind), kind, target.Names(),
+	return newUnknownWordProblem(fmt.Sprintf("unknown target %q", kind), kind, target.Names(),
 		"valid kinds: "+strings.Join(target.Names(), ", ")+"; exec runs any program")
 }

@@ -21,7 +21,7 @@ const (
 )
 
 // loadToolFields returns the YAML fields of a workload that describe an external load tool, such as pgbench.
-func toolFields(w *Workload) []field {
+func loadToolFields(w *Workload) []field {
 	t := func() *plan.Tool {
 		if w.Tool == nil {
 			w.Tool = &plan.Tool{}
@@ -31,7 +31,7 @@ func toolFields(w *Workload) []field {
 	output := &spec{
 		doc: "measurements in the load tool's output, or the tool's name " +
 			"(default: JSON lines if it prints any, else the clients' link)",
-		leaf: &leaf{
+		scalar: &scalarSpec{
 			example: plan.OutputJSON,
 			enum: append([]string{plan.OutputJSON, plan.OutputIgnored},
 				slices.Sorted(maps.Keys(plan.OutputPresets))...),
@@ -40,7 +40,7 @@ func toolFields(w *Workload) []field {
 		fields: []field{
 			{"regex", false, &spec{
 				doc: "regular expression with named groups: " + strings.Join(tool.Measurements(), ", "),
-				leaf: &leaf{
+				scalar: &scalarSpec{
 					example: `'took (?P<latency_ms>[0-9.]+) ms'`,
 					set:     func(v string) error { t().Output.Regex = v; return nil },
 				},
@@ -64,12 +64,12 @@ func toolFields(w *Workload) []field {
 func checksSpec(checks *[]plan.Check) *spec {
 	return &spec{
 		doc: "commands that run after recovery; a non-zero exit code fails the run", maxItems: maxChecks,
-		item: func(int) *spec {
+		itemSpec: func(int) *spec {
 			*checks = append(*checks, plan.Check{})
 			c := &(*checks)[len(*checks)-1]
 			command := scriptSpec("command of the check", "./verify.sh {leader}",
 				func() *[]string { return &c.Command })
-			return &spec{doc: "a check", leaf: command.leaf, fields: []field{
+			return &spec{doc: "a check", scalar: command.scalar, fields: []field{
 				{"command", true, command},
 				{"name", false, textSpec("name in the result (default: checks[N])", "balances", &c.Name)},
 				{"on", false, textSpec("nodes to run it on (default: the clients' namespace)", "leader", &c.On)},
@@ -88,7 +88,7 @@ func (w Workload) Source() plan.Source {
 
 // planLoadForTool returns the plan's load for an external load tool. brownout cannot see when the tool intends to send
 // its requests, so it treats the load as a closed loop.
-func (w Workload) toolLoad() plan.Load {
+func (w Workload) planLoadForTool() plan.Load {
 	return plan.Load{
 		Kind: plan.ToolKind, Tool: w.Tool, Closed: true, Timeout: w.Timeout,
 		Mix: []plan.Share{{Kind: string(history.ToolRequest), P: 1}},
@@ -107,7 +107,7 @@ func (s *Scenario) checksWithDefaults() []plan.Check {
 
 // validateCommandPlaceholders checks that a command is not empty, and that its arguments and environment use only known
 // placeholders. onNode is true if the command runs on a node, and false if it runs in the clients' network namespace.
-func (s *Scenario) commandProblems(path string, argv []string, env map[string]string, onNode bool) (out []problem) {
+func (s *Scenario) validateCommandPlaceholders(path string, argv []string, env map[string]string, onNode bool) (out []problem) {
 	self := -1
 	places := program.Planned(s.Target.toPlan())
 	if onNode && len(places) > 0 {
@@ -115,7 +115,7 @@ func (s *Scenario) commandProblems(path string, argv []string, env map[string]st
 	}
 	expand := func(path, text string) {
 		if _, err := program.Expand(tool.Values{}.Expand(text), self, places); err != nil {
-			p := problemAt(path, err, clusterPaths...)
+			p := problemAt(path, err, clusterFieldPaths...)
 			p.hint = "load tools and checks also have {leader}, {port} and {duration}"
 			out = append(out, p)
 		}
@@ -133,30 +133,30 @@ func (s *Scenario) commandProblems(path string, argv []string, env map[string]st
 }
 
 // validateChecks validates the command, the timeout and the node selector of each entry of s.Checks.
-func (s *Scenario) checkProblems() (out []problem) {
+func (s *Scenario) validateChecks() (out []problem) {
 	for i, c := range s.Checks {
 		path := fmt.Sprintf("checks[%d]", i)
-		out = append(out, s.commandProblems(path, c.Command, c.Env, c.On != "")...)
-		out = append(out, checkTimeRange(path+".timeout", c.Timeout, maxRunLength)...)
+		out = append(out, s.validateCommandPlaceholders(path, c.Command, c.Env, c.On != "")...)
+		out = append(out, checkTimeRange(path+".timeout", c.Timeout, maxRunDuration)...)
 		if c.On == "" {
 			continue
 		}
 		if err := selector.Parse(c.On).Check(s.Target.selectorCluster()); err != nil {
-			out = append(out, problemAt(path+".on", err, clusterPaths...))
+			out = append(out, problemAt(path+".on", err, clusterFieldPaths...))
 		}
 	}
 	return out
 }
 
 // validateLoadTool validates an external load tool, and rejects the settings that only the built-in clients support.
-func (s *Scenario) toolProblems() (out []problem) {
+func (s *Scenario) validateLoadTool() (out []problem) {
 	w := s.Workload
 	if w.Tool == nil && w.Kind == plan.ToolKind {
 		return []problem{{path: "workload.kind", msg: "remove kind, and set workload.command"}}
 	} else if w.Tool == nil {
 		return nil
 	}
-	out = s.commandProblems("workload", w.Tool.Command, w.Tool.Env, false)
+	out = s.validateCommandPlaceholders("workload", w.Tool.Command, w.Tool.Env, false)
 	if err := tool.CheckOutput(w.Tool.Output); err != nil {
 		out = append(out, problemAt("workload.output", err))
 	}

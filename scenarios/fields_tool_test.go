@@ -33,7 +33,7 @@ checks: ["verify {n1.ip}", {name: log, on: n1, command: "test -s {data}/log", ti
 	}
 }
 
-func TestInvalidLoadToolSettingsAreRejected(t *testing.T) {
+func TestInvalidExternalLoadToolSettingsAreRejected(t *testing.T) {
 	const tool = "workload:\n  command: bench\n"
 	for text, want := range map[string]string{ // each case has its error on the last line
 		tool + "expect: [linearizable]":                  "not checked",

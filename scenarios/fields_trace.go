@@ -20,7 +20,7 @@ const maxTraceBytes = 16 << 20
 
 // readDelayTrace replaces the value of the fault's parameter p with an explicit list of delays, if the value is @FILE
 // or the fault has options such as unit or column. The plan then needs neither the file nor the options.
-func (f *Fault) readTrace(p plan.Param) error {
+func (f *Fault) readDelayTrace(p plan.Param) error {
 	text := f.Params.String(p.Name)
 	o := f.traceOptions()
 	name, isFile := strings.CutPrefix(text, "@")

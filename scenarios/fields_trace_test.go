@@ -12,7 +12,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-func TestTraceFiles(t *testing.T) {
+func TestDelayTraceFileIsParsedIntoAListOfDurations(t *testing.T) {
 	read := func(trace, name string) plan.Params { return plan.Params{"trace": trace, "trace_name": name} }
 	for _, tt := range []struct {
 		file, words string
@@ -52,7 +52,7 @@ func TestTraceFiles(t *testing.T) {
 	}
 }
 
-func TestLongTraceIsPrintedAsASummary(t *testing.T) {
+func TestLongListOfDelaysIsPrintedAsCountAndRange(t *testing.T) {
 	got := quantity.Field("trace", strings.Repeat("5ms, ", 999)+"80ms")
 	if want := "trace of 1000 delays from 5ms to 80ms"; got != want {
 		t.Errorf("%.100q, want %q", got, want)

@@ -29,14 +29,14 @@ func fixSpec(fix *Fix) *spec {
 // given time fields and exactly one of kinds. noun is "fix" or "action", for error messages.
 func fixOrActionSpec(noun string, kinds []plan.FixKind, f *Fix, timeFields ...field) *spec {
 	sp := &spec{
-		doc: "one " + noun, oneOfNoun: noun, fields: timeFields, oneOf: namesOf(kinds),
+		doc: "one " + noun, oneOfNoun: noun, fields: timeFields, oneOf: kindNames(kinds),
 		rejectedKeys: map[string]string{},
 	}
 	sp.beforeDecode = func(n *yamldoc.Node) { f.Line = n.At.Line }
 	for _, k := range kinds {
 		sp.fields = append(sp.fields, field{k.Name, false, fixKindSpec(k, f)})
 	}
-	for _, name := range fixNames() {
+	for _, name := range fixKindNames() {
 		if !slices.Contains(sp.oneOf, name) {
 			sp.rejectedKeys[name] = name + " is not an action; write it in timeline.fixes"
 		}
@@ -44,9 +44,9 @@ func fixOrActionSpec(noun string, kinds []plan.FixKind, f *Fix, timeFields ...fi
 	return sp
 }
 
-func fixNames() []string { return namesOf(plan.FixKinds) }
+func fixKindNames() []string { return kindNames(plan.FixKinds) }
 
-func namesOf(kinds []plan.FixKind) (names []string) {
+func kindNames(kinds []plan.FixKind) (names []string) {
 	for _, k := range kinds {
 		names = append(names, k.Name)
 	}
@@ -63,7 +63,7 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch {
 	case k.Changes != plan.NoFault:
-		add("fault", true, lowerCased(textSpec("id of the fault to change: f1 is the first in the file",
+		add("fault", true, withLowerCasing(textSpec("id of the fault to change: f1 is the first in the file",
 			"f1", &f.Fault)))
 	case k.On != "":
 		add("on", false, selectorSpec("node selector (default "+k.On+")", k.On, &f.On))
@@ -89,10 +89,10 @@ func restartConfigSpec(f *Fix) *spec {
 	sp := &spec{doc: "new settings of the target", beforeDecode: func(*yamldoc.Node) { f.Config = map[string]string{} }}
 	sp.fields = allTargetSettings(configSettings, func(name, value string) { f.Config[name] = value })
 	for _, setting := range sp.fields {
-		setting.spec.leaf.example = cmp.Or(setting.spec.leaf.example, "text")
-		if setting.spec.otherForms != nil {
-			*setting.spec = spec{doc: setting.name + " as in target.config", schemaAcceptsAny: true, leaf: &leaf{
-				example: setting.spec.leaf.example,
+		setting.spec.scalar.example = cmp.Or(setting.spec.scalar.example, "text")
+		if setting.spec.extraSchemaForms != nil {
+			*setting.spec = spec{doc: setting.name + " as in target.config", schemaAcceptsAny: true, scalar: &scalarSpec{
+				example: setting.spec.scalar.example,
 				set:     func(t string) error { f.Config[setting.name] = t; return nil },
 			}}
 		}
@@ -103,13 +103,13 @@ func restartConfigSpec(f *Fix) *spec {
 // fixID returns the ID of the fix at index i, such as fix1.
 func fixID(i int) string { return "fix" + strconv.Itoa(i+1) }
 
-// fixProblems validates timeline.fixes.
-func (s *Scenario) fixProblems() (out []problem) {
+// validateFixes validates timeline.fixes.
+func (s *Scenario) validateFixes() (out []problem) {
 	if n := len(s.Timeline.Fixes); n > maxFixes {
 		out = append(out, problem{path: "timeline.fixes", msg: fmt.Sprintf("%d fixes; at most %d", n, maxFixes)})
 	}
 	for i := range s.Timeline.Fixes {
-		out = append(out, prefixPaths(fmt.Sprintf("timeline.fixes[%d]", i), s.validateFix(&s.Timeline.Fixes[i]))...)
+		out = append(out, prefixProblemPaths(fmt.Sprintf("timeline.fixes[%d]", i), s.validateFix(&s.Timeline.Fixes[i]))...)
 	}
 	return out
 }
@@ -118,14 +118,14 @@ func (s *Scenario) fixProblems() (out []problem) {
 func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	k, ok := plan.FixNamed(f.Kind)
 	if !ok {
-		return []problem{{msg: fmt.Sprintf("unknown fix %q", f.Kind), hint: nearest.Hint(f.Kind, fixNames())}}
+		return []problem{{msg: fmt.Sprintf("unknown fix %q", f.Kind), hint: nearest.Hint(f.Kind, fixKindNames())}}
 	}
-	out = checkTimeRange("at", f.At, maxRunLength)
+	out = checkTimeRange("at", f.At, maxRunDuration)
 	t := s.Timeline
-	first, _ := t.entrySpan()
+	first, _ := t.entriesTimeRange()
 	hasEntries := len(t.entries()) > 0
 	_, action := plan.ActionNamed(f.Kind)
-	timing := problem{path: "at", dependsOn: entryPaths}
+	timing := problem{path: "at", dependsOn: timelineEntryPaths}
 	switch end := t.Faulty() + t.Recovery; {
 	case hasEntries && f.At <= first, !hasEntries && !action:
 		// A fix must start after the first timeline entry. In a timeline without entries, only a fix whose kind is also
@@ -155,7 +155,7 @@ func (s *Scenario) validateFixParams(f *Fix, k plan.FixKind) (out []problem) {
 	}
 	if on := cmp.Or(f.On, k.On); on != "" && k.Name != plan.MemberAdd {
 		if err := selector.Parse(on).Check(s.selectorCluster()); err != nil {
-			return []problem{problemAt(joinPath(k.Name, "on"), err, clusterPaths...)}
+			return []problem{problemAt(joinPath(k.Name, "on"), err, clusterFieldPaths...)}
 		}
 	}
 	has := func(name string) bool {
@@ -185,7 +185,7 @@ func (s *Scenario) validateFixParams(f *Fix, k plan.FixKind) (out []problem) {
 		reject("to", "increase workload.load.clients", "%s of %d clients is less than one",
 			quantity.Percent(f.Params.Float("to")), l.Clients)
 	}
-	return prefixPaths(k.Name, out)
+	return prefixProblemPaths(k.Name, out)
 }
 
 // validateRestart checks the changes that the node.restart f makes to a group of nodes. groupTarget is the target as it
@@ -215,7 +215,7 @@ func validateRestart(f *Fix, k kind.Kind, groupTarget plan.Target) (out []proble
 	if len(f.Config) == 0 || out != nil {
 		return out
 	}
-	for _, p := range validateConfig(k, withSettings(groupTarget.Config, f.Config)) {
+	for _, p := range validateConfig(k, mergeSettings(groupTarget.Config, f.Config)) {
 		p.path = strings.TrimPrefix(p.path, "target.")
 		p.dependsOn = []string{"target.config"}
 		out = append(out, p)
@@ -223,8 +223,8 @@ func validateRestart(f *Fix, k kind.Kind, groupTarget plan.Target) (out []proble
 	return out
 }
 
-// withSettings returns a copy of the settings base, overridden by config.
-func withSettings(base, config map[string]string) map[string]string {
+// mergeSettings returns a copy of the settings base, overridden by config.
+func mergeSettings(base, config map[string]string) map[string]string {
 	all := map[string]string{}
 	maps.Copy(all, base)
 	maps.Copy(all, config)
@@ -244,11 +244,11 @@ func (s *Scenario) validateChangedFault(f *Fix, k plan.FixKind) (out []problem) 
 			dependsOn: []string{"timeline.faults"},
 		})
 	}
-	fault := s.faultNamed(f.Fault)
+	fault := s.faultByID(f.Fault)
 	switch {
 	case fault == nil:
-		return reject("fault", s.faultHint(), "there is no fault %q in this timeline", f.Fault)
-	case !fault.activeAt(f.At):
+		return reject("fault", s.faultListHint(), "there is no fault %q in this timeline", f.Fault)
+	case !fault.isActiveAt(f.At):
 		return reject("fault", s.faultTimesHint(), "%s is not active at %s", f.Fault, quantity.Duration(f.At))
 	case k.Changes != plan.LimitFault:
 		return nil
@@ -283,10 +283,10 @@ func (s *Scenario) validateChangedFault(f *Fix, k plan.FixKind) (out []problem) 
 }
 
 // isActiveAt reports whether the time at is strictly between the fault's start and its end.
-func (f *Fault) activeAt(at time.Duration) bool { return f.At < at && at < f.At+f.length() }
+func (f *Fault) isActiveAt(at time.Duration) bool { return f.At < at && at < f.At+f.length() }
 
 // faultByID returns the fault with the given ID, such as f1, or nil if there is no such fault.
-func (s *Scenario) faultNamed(id string) *Fault {
+func (s *Scenario) faultByID(id string) *Fault {
 	for i := range s.Timeline.Faults {
 		if faultID(i) == id {
 			return &s.Timeline.Faults[i]
@@ -312,7 +312,7 @@ func (s *Scenario) faultTimesHint() string {
 // stored under the same key, and in the same unit, as the fault parameter that it replaces.
 func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	k, _ := plan.FixNamed(f.Kind) // validation has checked the kind
-	on := keysToShards(cmp.Or(f.On, k.On, s.newNodes()[f]), s.Target.toPlan().ShardSlots())
+	on := keysToShards(cmp.Or(f.On, k.On, s.addedNodeNames()[f]), s.Target.toPlan().ShardSlots())
 	r := plan.Fix{
 		Kind: f.Kind, At: baselineEnd + f.At, For: f.For, On: on, Fault: f.Fault, Params: plan.Params{},
 		Config: maps.Clone(f.Config), Commands: cmp.Or(f.Commands, s.Target.Actions[f.Kind]), Line: f.Line,
@@ -325,7 +325,7 @@ func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 		}
 	}
 	if k.Changes == plan.LimitFault {
-		kind := s.faultNamed(f.Fault).Kind
+		kind := s.faultByID(f.Fault).Kind
 		limit, _ := plan.LimitOf(kind)
 		to, err := parseParam(limit, normalizeParam(kind, limit, f.Params.String("to")))
 		if err != nil {

@@ -29,7 +29,7 @@ expect: [p50(put) in fixed < 0.5x fault]
 `, fixes)
 }
 
-func TestResolveFixes(t *testing.T) {
+func TestMitigationsResolveToAbsoluteTimesAndTypedParameters(t *testing.T) {
 	s, err := Parse([]byte(scenarioWithFixes(`    - {at: 8s, limit.raise: {fault: f1, to: 200%}}
     - {at: 9s, leader.move: {to: n2}}
     - {at: 10s, node.restart: {config: {lock: rw, codec: json}, gogc: 400}}
@@ -57,7 +57,7 @@ func TestResolveFixes(t *testing.T) {
 	}
 }
 
-func TestInvalidFixesAreRejected(t *testing.T) {
+func TestInvalidMitigationsAreRejectedWithLineAndColumn(t *testing.T) {
 	for _, tt := range []struct{ fix, at, msg string }{
 		{"{at: 17s, leader.move: {}}", "11:12", "the run ends 17s after the baseline, before this fix"},
 		{"{at: 0s, leader.move: {}}", "11:12", "no fault is active at 0s"},
@@ -88,7 +88,7 @@ func TestInvalidFixesAreRejected(t *testing.T) {
 	}
 }
 
-func TestExpectationAboutTheFixedPhaseRequiresAFix(t *testing.T) {
+func TestExpectationAboutTimeAfterMitigationIsRejectedWithoutAMitigation(t *testing.T) {
 	text := strings.Replace(scenarioWithFixes(""), "  fixes:\n", "", 1)
 	if _, err := Parse([]byte(text), "x.yaml"); err == nil ||
 		!strings.Contains(err.Error(), "the timeline has no fixes") {

@@ -35,7 +35,7 @@ timeline:
     - {at: 0s, for: 1s, process.pause: {on: n4, length: 20ms}}
 `
 
-func TestGroupsInheritAndOverride(t *testing.T) {
+func TestNodeGroupsInheritAndOverrideTargetFields(t *testing.T) {
 	s, _, err := parse([]byte(groupedScenario), "s.yaml",
 		[]string{"target.groups.standby.nodes=3", "target.groups.pool.env.A=c"})
 	if err != nil {
@@ -68,7 +68,7 @@ func TestGroupsInheritAndOverride(t *testing.T) {
 	}
 }
 
-func TestMistakesInGroupsAreReportedOnceAtTheirLine(t *testing.T) {
+func TestErrorInANodeGroupIsReportedOnceWithItsLineNumber(t *testing.T) {
 	for _, tt := range []struct{ old, new, want string }{
 		{"after: primary", "after: primry", `s.yaml:7:32  there is no group "primry" — did you mean "primary"?`},
 		{"{nodes: 1,", "{after: standby,", "s.yaml:6:22  after forms a cycle: primary → standby → primary"},
@@ -94,7 +94,7 @@ func TestMistakesInGroupsAreReportedOnceAtTheirLine(t *testing.T) {
 	}
 }
 
-func TestBuiltInTargetsHaveGroups(t *testing.T) {
+func TestNodeGroupsOfABuiltInTargetCanOverrideKindAndConfig(t *testing.T) {
 	s, err := Parse([]byte(`version: 1
 name: mixed
 target:

@@ -16,17 +16,17 @@ type correction struct {
 	hint string // the text that suggests this correction to the user
 	// name is the field or value that the correction introduces. If the correction causes another error, the hint
 	// becomes "the closest is NAME". An empty name suppresses that hint.
-	name  string
-	from  location      // the entry to remove, if any
-	to    location      // the entry to add, if any; with an empty key, the node to replace
-	value *yamldoc.Node // the new value; nil to reuse the value of the removed entry
+	name     string
+	removeAt keyLocation   // the entry to remove, if any
+	addAt    keyLocation   // the entry to add, if any; with an empty key, the node to replace
+	value    *yamldoc.Node // the new value; nil to reuse the value of the removed entry
 }
 
 // A keyLocation identifies an entry of a YAML mapping: parent is the path of the mapping, and key is the entry's key. A
 // key may contain dots.
-type location struct{ parent, key string }
+type keyLocation struct{ parent, key string }
 
-func (l location) path() string { return strings.TrimSuffix(joinPath(l.parent, l.key), ".") }
+func (l keyLocation) path() string { return strings.TrimSuffix(joinPath(l.parent, l.key), ".") }
 
 // A correctionSet lists the candidate corrections of one error, the most likely first.
 type correctionSet struct {
@@ -53,24 +53,24 @@ func scalarNode(text string) *yamldoc.Node { return &yamldoc.Node{Kind: yamldoc.
 
 // apply applies the correction to the tree. It returns false if the tree lacks a location that c refers to.
 func (c correction) apply(root *yamldoc.Node) bool {
-	entry := yamldoc.Entry{Key: c.to.key, Value: c.value}
-	if c.from.key != "" {
-		n := root.Find(c.from.parent)
-		if n == nil || n.Entry(c.from.key) == nil {
+	entry := yamldoc.Entry{Key: c.addAt.key, Value: c.value}
+	if c.removeAt.key != "" {
+		n := root.Find(c.removeAt.parent)
+		if n == nil || n.Entry(c.removeAt.key) == nil {
 			return false
 		}
-		entry.At = n.Entry(c.from.key).At
-		entry.Value = cmp.Or(c.value, n.Entry(c.from.key).Value)
-		n.Keys = slices.DeleteFunc(n.Keys, func(e yamldoc.Entry) bool { return e.Key == c.from.key })
+		entry.At = n.Entry(c.removeAt.key).At
+		entry.Value = cmp.Or(c.value, n.Entry(c.removeAt.key).Value)
+		n.Keys = slices.DeleteFunc(n.Keys, func(e yamldoc.Entry) bool { return e.Key == c.removeAt.key })
 	}
-	if c.to == (location{}) {
+	if c.addAt == (keyLocation{}) {
 		return true
 	}
-	n := ensurePath(root, c.to.parent)
+	n := ensurePath(root, c.addAt.parent)
 	switch {
 	case n == nil:
 		return false
-	case c.to.key == "":
+	case c.addAt.key == "":
 		*n = *entry.Value
 		return true
 	}
@@ -127,7 +127,7 @@ func verifyHints(
 		v.errs = append(v.errs, new(*e))
 	}
 	redundant := map[*Error]bool{}
-	for i, e := range errs[:min(len(errs), maxErrors)] {
+	for i, e := range errs[:min(len(errs), maxPrintedErrors)] {
 		o, ok := corrections[e.Path]
 		if redundant[e] {
 			continue
@@ -136,7 +136,7 @@ func verifyHints(
 			v.verifySuggestion(e)
 			continue
 		}
-		hint, remaining, works := v.choose(o)
+		hint, remaining, works := v.chooseCorrection(o)
 		e.Hint = strings.TrimSuffix(e.Hint, o.unverifiedHint) + hint
 		for k, other := range v.errs {
 			stays := func(l *Error) bool { return l.Msg == other.Msg }
@@ -148,9 +148,9 @@ func verifyHints(
 	return slices.DeleteFunc(errs, func(e *Error) bool { return redundant[e] })
 }
 
-// try applies c to a copy of the tree and returns all remaining errors and the subset that is new. ok is false if c
+// tryCorrection applies c to a copy of the tree and returns all remaining errors and the subset that is new. ok is false if c
 // does not apply or no attempts are left.
-func (v *hintVerifier) try(c correction) (remaining, newErrs Errors, ok bool) {
+func (v *hintVerifier) tryCorrection(c correction) (remaining, newErrs Errors, ok bool) {
 	if v.attemptsLeft == 0 {
 		return nil, nil, false
 	}
@@ -162,7 +162,7 @@ func (v *hintVerifier) try(c correction) (remaining, newErrs Errors, ok bool) {
 	remaining = v.check(root)
 	for _, e := range remaining {
 		known := slices.ContainsFunc(v.errs, func(k *Error) bool { return k.Msg == e.Msg })
-		if to := c.to.path(); !known || (to != "" && (e.Path == to || isUnder(e.Path, to))) {
+		if to := c.addAt.path(); !known || (to != "" && (e.Path == to || isDescendantPath(e.Path, to))) {
 			newErrs = append(newErrs, e)
 		}
 	}
@@ -171,19 +171,19 @@ func (v *hintVerifier) try(c correction) (remaining, newErrs Errors, ok bool) {
 
 // chooseCorrection returns the hint of the first correction that causes no new error, and the errors that remain after
 // that correction. If no correction works, the hint names the best candidate and the error that it causes.
-func (v *hintVerifier) choose(o correctionSet) (hint string, remaining Errors, works bool) {
+func (v *hintVerifier) chooseCorrection(o correctionSet) (hint string, remaining Errors, works bool) {
 	hint = o.fallbackHint
 	bestScore := 0
 	for _, c := range o.corrections {
-		remaining, newErrs, ok := v.try(c)
+		remaining, newErrs, ok := v.tryCorrection(c)
 		switch {
 		case !ok:
 		case len(newErrs) == 0:
 			return c.hint, remaining, true
-		case c.name == "" || (newErrs[0].Path == c.to.path() && newErrs[0].Code == UnknownField):
+		case c.name == "" || (newErrs[0].Path == c.addAt.path() && newErrs[0].Code == UnknownField):
 		case bestScore == 0 || errorScore(newErrs) < bestScore:
 			bestScore = errorScore(newErrs)
-			hint = notEnough(c.name, newErrs[0])
+			hint = closestCorrectionHint(c.name, newErrs[0])
 		}
 	}
 	return hint, nil, false
@@ -203,33 +203,33 @@ func errorScore(errs Errors) int {
 
 // closestCorrectionHint returns the hint for a correction that is the best candidate but would cause another error. The
 // hint names both the correction and that error.
-func notEnough(name string, caused *Error) string {
+func closestCorrectionHint(name string, caused *Error) string {
 	if caused.Code == DuplicateField {
 		return "the closest is " + name + ", which is set already; merge the two, or remove one"
 	}
 	msg := caused.Msg
-	if s := caused.suggestion; s != nil && s.problem != "" {
-		msg = s.problem // drop the error's own suggestion, which has not been verified
+	if s := caused.suggestion; s != nil && s.msgWithoutChoices != "" {
+		msg = s.msgWithoutChoices // drop the error's own suggestion, which has not been verified
 	}
 	return "the closest is " + name + ", but then: " + msg
 }
 
 // A suggestion holds the replacements that an error message proposes for the wrong part of a value.
 type suggestion struct {
-	wrong        string
+	wrongText    string
 	replacements []string
 	// msgWithoutChoices is the error's message without the list of replacements. It is "" if the replacements are
 	// listed in the error's hint instead of its message.
-	problem string
+	msgWithoutChoices string
 }
 
 // newSpellingSuggestion converts the result of a "did you mean" lookup to a suggestion. It returns nil if no word is
 // similar.
-func spellingSuggestion(s nearest.Suggestion) *suggestion {
+func newSpellingSuggestion(s nearest.Suggestion) *suggestion {
 	if len(s.Words) == 0 {
 		return nil
 	}
-	return &suggestion{wrong: s.Wrong, replacements: s.Words}
+	return &suggestion{wrongText: s.Wrong, replacements: s.Words}
 }
 
 // verifySuggestion tries each replacement that e suggests, and removes those that cause a new error from its message
@@ -239,14 +239,14 @@ func (v *hintVerifier) verifySuggestion(e *Error) {
 	if s == nil {
 		return
 	}
-	good, why := v.workingReplacements(e.Path, s.wrong, s.replacements)
+	good, why := v.workingReplacements(e.Path, s.wrongText, s.replacements)
 	switch {
-	case s.problem == "":
+	case s.msgWithoutChoices == "":
 		e.Hint = cmp.Or(nearest.Question(good), why)
 	case len(good) > 0:
-		e.Msg = quantity.WithChoices(s.problem, good)
+		e.Msg = quantity.WithChoices(s.msgWithoutChoices, good)
 	default:
-		e.Msg = s.problem
+		e.Msg = s.msgWithoutChoices
 		e.Hint = why
 	}
 }
@@ -261,11 +261,11 @@ func (v *hintVerifier) workingReplacements(path, wrong string, words []string) (
 	}
 	for _, w := range words {
 		value := scalarNode(strings.Replace(n.Text, wrong, w, 1))
-		_, newErrs, _ := v.try(correction{to: location{parent: path}, value: value})
+		_, newErrs, _ := v.tryCorrection(correction{addAt: keyLocation{parent: path}, value: value})
 		if len(newErrs) == 0 {
 			good = append(good, w)
 		} else if why == "" {
-			why = notEnough(w, newErrs[0])
+			why = closestCorrectionHint(w, newErrs[0])
 		}
 	}
 	return good, why

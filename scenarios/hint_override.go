@@ -19,12 +19,12 @@ type unknownPathError struct {
 func (u *unknownPathError) Unwrap() error { return &u.hintedError }
 
 // A pathGuess is an override path that the user may have meant. displayText is the part of the path that a hint prints.
-type pathGuess struct{ path, shown string }
+type pathGuess struct{ path, displayText string }
 
 // newUnknownPathError returns the error for an override path that starts with the valid path prefix and continues with
 // the invalid remainder rest. sp is the spec at prefix. The error suggests fields of the same name elsewhere in the
 // scenario, and fields of sp with a similar name.
-func (doc *document) unknownPath(sp *spec, rest, done string) *unknownPathError {
+func (doc *document) newUnknownPathError(sp *spec, rest, prefix string) *unknownPathError {
 	name := rest
 	if i := strings.IndexAny(rest, ".["); i > 0 {
 		name = rest[:i]
@@ -32,29 +32,29 @@ func (doc *document) unknownPath(sp *spec, rest, done string) *unknownPathError 
 	after := rest[len(name):]
 	u := &unknownPathError{validFields: "valid fields: " + strings.Join(sp.fieldNames(), ", ")}
 	add := func(path string) { u.guesses = append(u.guesses, pathGuess{path, path}) }
-	if n := doc.root.Find(done); n != nil && sp.siblingWithField(n, name) != "" {
-		add(joinPath(joinPath(done, sp.siblingWithField(n, name)), rest))
+	if n := doc.root.Find(prefix); n != nil && sp.siblingWithField(n, name) != "" {
+		add(joinPath(joinPath(prefix, sp.siblingWithField(n, name)), rest))
 	}
-	d := decoder{enclosing: []mappingRef{{spec: scenarioSpec(new(Scenario))}, {spec: sp, path: done}}}
+	d := decoder{enclosingMappings: []mappingRef{{spec: scenarioSpec(new(Scenario))}, {spec: sp, path: prefix}}}
 	for _, other := range append([]string{name}, fieldSynonyms[name]...) {
-		for _, l := range d.nearestWithField(other) {
+		for _, l := range d.nearestMappingsWithField(other) {
 			add(joinPath(l.path, other) + after)
 		}
 	}
 	for _, w := range nearest.Words(name, sp.fieldNames()) {
-		u.guesses = append(u.guesses, pathGuess{joinPath(done, w) + after, w})
+		u.guesses = append(u.guesses, pathGuess{joinPath(prefix, w) + after, w})
 	}
-	u.msg = fmt.Sprintf("%s has no field %q", cmp.Or(done, "a scenario"), name)
+	u.msg = fmt.Sprintf("%s has no field %q", cmp.Or(prefix, "a scenario"), name)
 	u.hint = u.validFields
 	if len(u.guesses) > 0 {
-		u.hint = nearest.Question([]string{u.guesses[0].shown})
+		u.hint = nearest.Question([]string{u.guesses[0].displayText})
 	}
 	return u
 }
 
 // hintForUnknownPath returns a hint that suggests the first path in u.guesses that can be set to value without a new
 // error. If no path can, the hint names the first path and its error, or else lists the valid fields.
-func (doc *document) pathHint(u *unknownPathError, value string) string {
+func (doc *document) hintForUnknownPath(u *unknownPathError, value string) string {
 	errorsOf := func(doc *document) Errors {
 		doc.resolveTracePaths()
 		return doc.errorsWithTree(doc.root)
@@ -64,16 +64,16 @@ func (doc *document) pathHint(u *unknownPathError, value string) string {
 	for _, g := range u.guesses {
 		changed := doc.clone()
 		if err := changed.applyOverride(g.path + "=" + value); err != nil {
-			closest = cmp.Or(closest, notEnough(g.path, &Error{Msg: err.Error(), suggestion: problemAt("", err).suggestion}))
+			closest = cmp.Or(closest, closestCorrectionHint(g.path, &Error{Msg: err.Error(), suggestion: problemAt("", err).suggestion}))
 			continue
 		}
 		newErrs := slices.DeleteFunc(errorsOf(changed), func(e *Error) bool {
 			return slices.ContainsFunc(known, func(k *Error) bool { return k.Path == e.Path && k.Msg == e.Msg })
 		})
 		if len(newErrs) == 0 {
-			return nearest.Question([]string{g.shown})
+			return nearest.Question([]string{g.displayText})
 		}
-		closest = cmp.Or(closest, notEnough(g.path, newErrs[0]))
+		closest = cmp.Or(closest, closestCorrectionHint(g.path, newErrs[0]))
 	}
 	return cmp.Or(closest, u.validFields)
 }

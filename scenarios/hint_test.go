@@ -19,7 +19,7 @@ func parseErrors(src string, set ...string) Errors {
 	return errs
 }
 
-func TestSingleMistakeYieldsOneErrorWithAHint(t *testing.T) {
+func TestSingleMistakeInAScenarioYieldsOneErrorWithAHint(t *testing.T) {
 	const timeline = "timeline: {baseline: 2s}\n"
 	fault := func(f string) string { return "timeline: {faults: [{at: 0s, for: 3s, " + f + "}]}\n" }
 	slow := fault("disk.delay: {on: leader, add: 5ms}")
@@ -61,7 +61,7 @@ type mutatedScenario struct {
 
 // withEntryMoved returns a copy of the scenario in which the entry at s.parent and s.key is moved to the given parent
 // and key. If text is not empty, it replaces the entry's value. If key is empty, the entry is removed.
-func (s mutatedScenario) moved(parent, key, text string) mutatedScenario {
+func (s mutatedScenario) withEntryMoved(parent, key, text string) mutatedScenario {
 	root := s.root.Clone()
 	n := root.Find(s.parent)
 	value := scalarNode(text)
@@ -80,21 +80,21 @@ func (s mutatedScenario) moved(parent, key, text string) mutatedScenario {
 // generateMistakes returns variants of the scenario root, each with one mistake in a field below path. The field is
 // misspelled, misplaced or omitted, or its value is misspelled or lacks its unit. ancestors lists the paths of the
 // enclosing mappings. Fields in seen are skipped.
-func generateMistakes(root *yamldoc.Node, path string, above []string, seen map[string]bool) (out []mutatedScenario) {
+func generateMistakes(root *yamldoc.Node, path string, ancestors []string, seen map[string]bool) (out []mutatedScenario) {
 	n := root.Find(path)
 	for i := range n.Items {
-		out = append(out, generateMistakes(root, fmt.Sprintf("%s[%d]", path, i), above, seen)...)
+		out = append(out, generateMistakes(root, fmt.Sprintf("%s[%d]", path, i), ancestors, seen)...)
 	}
 	for _, e := range n.Keys {
-		out = append(out, generateMistakes(root, joinPath(path, e.Key), append(slices.Clip(above), path), seen)...)
-		id := strings.TrimRight(lastName(path), "[]0123456789") + " " + e.Key
+		out = append(out, generateMistakes(root, joinPath(path, e.Key), append(slices.Clip(ancestors), path), seen)...)
+		id := strings.TrimRight(lastFieldName(path), "[]0123456789") + " " + e.Key
 		if seen[id] {
 			continue
 		}
 		seen[id] = true
 		s := mutatedScenario{root, path, e.Key}
-		out = append(out, s.moved(path, e.Key+"x", ""), s.moved(path, "", ""))
-		places := slices.Clone(above[max(0, len(above)-2):])
+		out = append(out, s.withEntryMoved(path, e.Key+"x", ""), s.withEntryMoved(path, "", ""))
+		places := slices.Clone(ancestors[max(0, len(ancestors)-2):])
 		for _, other := range n.Keys {
 			if other.Key != e.Key && other.Value.Kind == yamldoc.Mapping {
 				places = append(places, joinPath(path, other.Key))
@@ -102,13 +102,13 @@ func generateMistakes(root *yamldoc.Node, path string, above []string, seen map[
 		}
 		for _, p := range places {
 			if root.Find(p).Entry(e.Key) == nil {
-				out = append(out, s.moved(p, e.Key, ""))
+				out = append(out, s.withEntryMoved(p, e.Key, ""))
 			}
 		}
 		if number := regexp.MustCompile(`^[0-9.]+`).FindString(e.Value.Text); number != "" {
-			out = append(out, s.moved(path, e.Key, number), s.moved(path, e.Key, "4096"))
+			out = append(out, s.withEntryMoved(path, e.Key, number), s.withEntryMoved(path, e.Key, "4096"))
 		} else if e.Value.Text != "" {
-			out = append(out, s.moved(path, e.Key, e.Value.Text+"x"))
+			out = append(out, s.withEntryMoved(path, e.Key, e.Value.Text+"x"))
 		}
 	}
 	return out
@@ -124,28 +124,28 @@ func (s mutatedScenario) followHint(e *Error) (out []mutatedScenario) {
 	}
 	switch {
 	case matches(`^unknown field .* — did you mean "(.*)"\?$`), matches(` — write (\w+): .* instead$`):
-		out = append(out, s.moved(s.parent, m[1], ""))
+		out = append(out, s.withEntryMoved(s.parent, m[1], ""))
 	case matches(`^unknown field .* — did you mean (?:(.*)\.)?(\w+)\?$`):
-		out = append(out, s.moved(m[1], m[2], ""))
+		out = append(out, s.withEntryMoved(m[1], m[2], ""))
 	case matches(`is a field of (\S+): write`):
-		out = append(out, s.moved(joinPath(s.parent, m[1]), s.key, ""))
+		out = append(out, s.withEntryMoved(joinPath(s.parent, m[1]), s.key, ""))
 	case matches(`at the same level as (\S+)$`):
-		out = append(out, s.moved(strings.TrimSuffix(s.parent[:strings.LastIndex(s.parent, m[1])], "."), s.key, ""))
+		out = append(out, s.withEntryMoved(strings.TrimSuffix(s.parent[:strings.LastIndex(s.parent, m[1])], "."), s.key, ""))
 	case matches(` — remove ` + s.key + `$`):
-		out = append(out, s.moved("", "", ""))
+		out = append(out, s.withEntryMoved("", "", ""))
 	case matches(` — write ` + s.key + `: ([^,]+)$`), matches(`has no unit; write (.*)$`):
 		for _, value := range regexp.MustCompile(`, | or `).Split(m[1], -1) {
-			out = append(out, s.moved(s.parent, s.key, value))
+			out = append(out, s.withEntryMoved(s.parent, s.key, value))
 		}
 	case matches(`"(.*?)".* — did you mean "([^"]*)"\?$`):
-		out = append(out, s.moved(s.parent, s.key, strings.Replace(s.root.Find(e.Path).Text, m[1], m[2], 1)))
+		out = append(out, s.withEntryMoved(s.parent, s.key, strings.Replace(s.root.Find(e.Path).Text, m[1], m[2], 1)))
 	}
 	return out
 }
 
 var followAllHints = flag.Bool("all-slips", false, "follow the hints of all generated mistakes, not of a fifth")
 
-func TestFollowingAHintCausesNoNewError(t *testing.T) {
+func TestApplyingTheSuggestedCorrectionCausesNoNewError(t *testing.T) {
 	seen := map[string]bool{}
 	mistakes := 0
 	applied := 0
@@ -181,7 +181,7 @@ func TestFollowingAHintCausesNoNewError(t *testing.T) {
 	}
 }
 
-func TestExplanationsAreNotTriedAsValues(t *testing.T) {
+func TestErrorAboutAUnitKeepsItsOriginalAdvice(t *testing.T) {
 	for yaml, want := range map[string]string{
 		"timeline: {warmup: 2M}":              "write 2m for minutes or a number of days",
 		"expect: ['time_to_recover(f1) < 4']": "4 has no unit; write 4s",

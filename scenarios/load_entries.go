@@ -22,9 +22,9 @@ const (
 	maxLoadEntries = 1000
 	// maxPercentOfPeak is the highest rate of a load entry, in percent of the measured maximum throughput. It is above
 	// 100 to allow overload.
-	maxPercentOfMax = 10_000
-	defaultClients  = 16
-	maxBurstClients = 256 // upper limit for the default number of clients
+	maxPercentOfPeak = 10_000
+	defaultClients   = 16
+	maxBurstClients  = 256 // upper limit for the default number of clients
 )
 
 // A LoadEntry is a temporary change of the client load, such as a burst or a ramp. A zero field leaves that property of
@@ -50,23 +50,23 @@ type LoadEntry struct {
 }
 
 // loadEntryID returns the ID of the load entry at index i, such as l1.
-func loadID(i int) string { return "l" + strconv.Itoa(i+1) }
+func loadEntryID(i int) string { return "l" + strconv.Itoa(i+1) }
 
 // loadEntriesSpec returns the spec that decodes the list timeline.load into entries.
 func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
-	return &spec{doc: "load changes, such as bursts and ramps", maxItems: maxLoadEntries, item: func(int) *spec {
+	return &spec{doc: "load changes, such as bursts and ramps", maxItems: maxLoadEntries, itemSpec: func(int) *spec {
 		*entries = append(*entries, LoadEntry{})
 		e := &(*entries)[len(*entries)-1]
 		profile := profileSpec(&e.Profile)
 		profile.doc = "course from the workload's load to the entry's (default: the entry's throughout)"
 		rate := &spec{
-			doc:  "a multiple of the workload's rate, operations per second, or a share of the calibrated maximum",
-			leaf: &leaf{example: "10x", pattern: ratioPattern + "|" + ratePattern + "|" + zeroPattern, set: e.setRate},
+			doc:    "a multiple of the workload's rate, operations per second, or a share of the calibrated maximum",
+			scalar: &scalarSpec{example: "10x", pattern: ratioPattern + "|" + ratePattern + "|" + zeroPattern, set: e.setRate},
 		}
-		keys := &spec{doc: "keys during the entry", leaf: distSpec(&e.Keys).leaf, fields: []field{
-			{"count", false, countSpec("number of keys to use, from the first on", "10", &e.Keys.Count)},
-			{"dist", false, distSpec(&e.Keys)},
-			{"hot", false, hotSpec(&e.Keys)},
+		keys := &spec{doc: "keys during the entry", scalar: keyDistributionSpec(&e.Keys).scalar, fields: []field{
+			{"count", false, keyCountSpec("number of keys to use, from the first on", "10", &e.Keys.Count)},
+			{"dist", false, keyDistributionSpec(&e.Keys)},
+			{"hot", false, hotKeySpec(&e.Keys)},
 		}}
 		return &spec{
 			doc: "one change of the load", beforeDecode: func(n *yamldoc.Node) { e.Line = n.At.Line },
@@ -78,10 +78,10 @@ func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
 			fields: []field{
 				{"at", true, durationSpec("start time, from the end of the baseline", "2s", &e.At)},
 				{"for", true, durationSpec("duration of the change", "3s", &e.For)},
-				{"name", false, lowerCased(textSpec("name for expectations, as in during burst", "burst", &e.Name))},
+				{"name", false, withLowerCasing(textSpec("name for expectations, as in during burst", "burst", &e.Name))},
 				{"rate", false, rate},
-				{"mix", false, mixSpec("share of each operation, 100% in total", &e.Mix, w)},
-				{"value", false, valueSpec("size of a written value", &e.Value)},
+				{"mix", false, operationMixSpec("share of each operation, 100% in total", &e.Mix, w)},
+				{"value", false, valueSizeSpec("size of a written value", &e.Value)},
 				{"keys", false, keys},
 				{"profile", false, profile},
 			},
@@ -113,18 +113,18 @@ func (e LoadEntry) toLoadChange(ops []string) plan.LoadChange {
 		Factor: e.Factor, Rate: e.Rate, OfMax: e.OfMax / 100, Idle: e.Idle, Mix: sharesInOrder(e.Mix, ops),
 		ValueSize: int(e.Value), Keys: int(e.Keys.Count), Dist: e.Keys.Dist,
 	}
-	c.Zipf, c.Hot = e.Keys.distParams()
+	c.Zipf, c.Hot = e.Keys.distributionParams()
 	return c
 }
 
 // resolveLoadEntries converts the entries of timeline.load to their plan form, in the order of the file. The times in
 // the result count from the start of the run.
-func (s *Scenario) loadEntries(baselineEnd time.Duration) (out []plan.LoadEntry) {
-	row, _ := s.Workload.catalogEntry() // validation has checked the kind
+func (s *Scenario) resolveLoadEntries(baselineEnd time.Duration) (out []plan.LoadEntry) {
+	workloadKind, _ := s.Workload.catalogEntry() // validation has checked the kind
 	for i, e := range s.Timeline.Load {
 		out = append(out, plan.LoadEntry{
-			ID: loadID(i), Name: e.Name, Start: baselineEnd + e.At, End: baselineEnd + e.At + e.For,
-			LoadChange: e.toLoadChange(row.Ops), Profile: withDefaultDuty(e.Profile), Line: e.Line,
+			ID: loadEntryID(i), Name: e.Name, Start: baselineEnd + e.At, End: baselineEnd + e.At + e.For,
+			LoadChange: e.toLoadChange(workloadKind.Ops), Profile: withDefaultDutyCycle(e.Profile), Line: e.Line,
 		})
 	}
 	return out
@@ -133,7 +133,7 @@ func (s *Scenario) loadEntries(baselineEnd time.Duration) (out []plan.LoadEntry)
 // defaultClientCount returns the default number of clients. The number grows with the highest rate of the load entries,
 // so that the clients do not limit a burst. It does not grow if the target is a user's program, because each client may
 // then be a process, and the program may limit its connections.
-func (s *Scenario) defaultClients() int {
+func (s *Scenario) defaultClientCount() int {
 	factor := 1.0
 	base := s.Workload.Load
 	if s.Target.Program != nil || s.Target.Compose != nil {
@@ -156,23 +156,23 @@ func (s *Scenario) defaultClients() int {
 // PostgreSQL (100).
 const conservativeMaxClients = 48
 
-// maxPoolSize returns the size to which the client pool may grow if workload.load.clients is not set, or 0 if the pool
+// maxClientPoolSize returns the size to which the client pool may grow if workload.load.clients is not set, or 0 if the pool
 // does not grow.
-func (s *Scenario) maxPoolSize() int {
+func (s *Scenario) maxClientPoolSize() int {
 	switch {
 	case s.Workload.Load.Closed || !s.Workload.Source().Adjustable:
 		return 0
-	case slices.Contains([]string{"kvserver", "redis", "valkey", "etcd", "nats"}, s.Target.protocol()):
+	case slices.Contains([]string{"kvserver", "redis", "valkey", "etcd", "nats"}, s.Target.clientProtocol()):
 		return maxBurstClients // these stores accept thousands of connections
 	}
 	return max(conservativeMaxClients, s.Workload.Load.Clients)
 }
 
 // entryNameRegexp matches a valid name of a load entry or of an HTTP request.
-var validEntryName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`) })
+var entryNameRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`) })
 
-// loadProblems validates timeline.load.
-func (s *Scenario) loadProblems() (out []problem) {
+// validateLoadEntries validates timeline.load.
+func (s *Scenario) validateLoadEntries() (out []problem) {
 	entries := s.Timeline.Load
 	reject := func(msg, hint string) []problem {
 		return []problem{{path: "timeline.load", msg: msg, hint: hint, dependsOn: []string{"workload"}}}
@@ -187,7 +187,7 @@ func (s *Scenario) loadProblems() (out []problem) {
 	}
 	for i, e := range entries {
 		path := fmt.Sprintf("timeline.load[%d]", i)
-		for _, p := range e.problems(&s.Workload) {
+		for _, p := range e.validate(&s.Workload) {
 			p.path = strings.TrimSuffix(joinPath(path, p.path), ".")
 			p.dependsOn = []string{path, "workload"}
 			out = append(out, p)
@@ -196,19 +196,19 @@ func (s *Scenario) loadProblems() (out []problem) {
 	if out != nil {
 		return out
 	}
-	return append(s.overlapProblems(), s.zipfProblems()...)
+	return append(s.validateOverlappingLoad(), s.validateZipfTableSize()...)
 }
 
 // validate checks one load entry against the workload w. The paths of the returned problems are relative to the entry.
-func (e LoadEntry) problems(w *Workload) (out []problem) {
+func (e LoadEntry) validate(w *Workload) (out []problem) {
 	add := func(path, hint, format string, a ...any) {
 		out = append(out, problem{path: path, hint: hint, msg: fmt.Sprintf(format, a...)})
 	}
-	out = slices.Concat(checkTimeRange("at", e.At, maxRunLength), checkTimeRange("for", e.For, maxRunLength))
+	out = slices.Concat(checkTimeRange("at", e.At, maxRunDuration), checkTimeRange("for", e.For, maxRunDuration))
 	if e.For >= 0 && e.For < minChangePeriod {
 		add("for", "write for: 1s", "for %s is too short to be verified", quantity.Duration(e.For))
 	}
-	if e.Name != "" && (!validEntryName().MatchString(e.Name) || metric.Reserved(e.Name)) {
+	if e.Name != "" && (!entryNameRegexp().MatchString(e.Name) || metric.Reserved(e.Name)) {
 		add("name", "write name: burst",
 			"invalid name %q; use a word of a-z, 0-9, _ and - that is not a phase or an id", e.Name)
 	}
@@ -222,13 +222,13 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 		add("rate", "", "the entry has more than one rate")
 	case !(rate >= 0 && rate <= maxRate):
 		add("rate", "", "%s is out of range (0/s to %s)", quantity.PerSecond(rate), quantity.PerSecond(maxRate))
-	case !(e.OfMax >= 0 && e.OfMax <= maxPercentOfMax):
-		add("rate", "", "%s of max is out of range (0%% to %d%%)", quantity.Percent(e.OfMax), maxPercentOfMax)
+	case !(e.OfMax >= 0 && e.OfMax <= maxPercentOfPeak):
+		add("rate", "", "%s of max is out of range (0%% to %d%%)", quantity.Percent(e.OfMax), maxPercentOfPeak)
 	case len(rates) == 0 && e.Mix == nil && e.Value == 0 && e.Keys == Keys{}:
 		add("", "add rate, mix, value or keys, as in rate: 10x", "the entry changes nothing")
 	}
 	if kind, err := w.catalogEntry(); err == nil && e.Mix != nil {
-		out = append(out, mixProblems("mix", e.Mix, kind.Ops)...)
+		out = append(out, validateOperationMix("mix", e.Mix, kind.Ops)...)
 	}
 	mix := e.Mix
 	if mix == nil {
@@ -249,9 +249,9 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 			"%d keys is more than the workload's %d", e.Keys.Count, w.Keys.Count)
 	}
 	if e.Keys.Dist != "" || e.Keys.Hot != 0 {
-		out = append(out, e.Keys.distProblems("keys.dist")...)
+		out = append(out, e.Keys.validateDistribution("keys.dist")...)
 	}
-	for _, p := range profileProblems(e.Profile, e.For) {
+	for _, p := range validateProfileSettings(e.Profile, e.For) {
 		p.hint = "write " + p.remedies[0][0]
 		out = append(out, p)
 	}

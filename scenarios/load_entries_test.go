@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-func TestOverridePathAcceptsADottedIndex(t *testing.T) {
+func TestOverridePathAcceptsAListIndexAfterADot(t *testing.T) {
 	s, _, err := Load("write-burst", []string{"timeline.load.0.rate=3x", "timeline.load[0].for=1s"})
 	if err != nil || s.Timeline.Load[0].Factor != 3 || s.Timeline.Load[0].For.Seconds() != 1 {
 		t.Fatalf("%+v, %v", s, err)
 	}
 }
 
-func TestTimelineLoadAndRepeat(t *testing.T) {
+func TestLoadChangesAndTimelineRepetitionsAreResolvedAndValidated(t *testing.T) {
 	const kill = "faults: [{at: 0s, process.kill: {on: leader, restart: 3s}}]"
 	for timeline, want := range map[string]string{
 		"load: [{at: 2s, for: 3s, rate: 10x, mix: {put: 100%}}]":             "l1 3s rate 10x, put 100%; 160 clients; ends 6s",
@@ -40,7 +40,7 @@ func TestTimelineLoadAndRepeat(t *testing.T) {
 		s, err := Parse([]byte("version: 1\nname: a\ntimeline: {baseline: 1s, "+timeline+"}\n"), "a.yaml")
 		if err != nil {
 			got = append(got, err.Error())
-		} else if p, err := resolve(s, 1, "", noOps); err == nil {
+		} else if p, err := resolve(s, 1, "", describeNoOps); err == nil {
 			for _, e := range p.Load.Entries {
 				got = append(got, fmt.Sprint(e.ID, " ", e.Start, " ", e.Text()))
 			}

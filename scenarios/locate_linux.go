@@ -109,6 +109,6 @@ func (doc *document) errorAtEntry(path, name string, line int) *Error {
 	userLine := func(at int) int { return at - added }
 	return &Error{
 		File: doc.name, Path: joinPath(path, name), Line: userLine(kind.At.Line), Col: kind.At.Col, Width: len(name),
-		Excerpt: excerpt(doc.lines(), userLine, kind.At.Line, kind.At.Col, len(name)),
+		Excerpt: formatExcerpt(doc.lines(), userLine, kind.At.Line, kind.At.Col, len(name)),
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // The test checks that the positions refer to the user's file, even if --set overrides add lines to the text.
-func TestLocateAddsPositionsToRefusedFaults(t *testing.T) {
+func TestLocateAddsLineAndColumnToUnsupportedFaultErrors(t *testing.T) {
 	const src = `version: 1
 name: big
 timeline:
@@ -65,7 +65,7 @@ timeline:
 	}
 }
 
-func TestLocateUsesTheOriginalLineForAFlattenedFile(t *testing.T) {
+func TestLocateReportsTheOriginalLineOfAFileThatExtendsAnother(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.yaml")
 	src := "version: 1\nextends: quickstart\nname: x\nexpect: [linearizable]\ntimeline:\n  faults:\n" +
 		"    - {at: 0s, for: 3s, memory.limit: {on: leader, limit: 1TiB}}\n"

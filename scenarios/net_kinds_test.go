@@ -6,7 +6,7 @@ import (
 )
 
 // The test uses two nodes, so that there is exactly one follower.
-func TestTheOnlyFollowerHasNoLinkToItself(t *testing.T) {
+func TestDelayBetweenFollowersIsRejectedIfThereIsOnlyOneFollower(t *testing.T) {
 	for _, words := range []string{"from: followers, to: followers", "from: one follower, to: all but leader"} {
 		src := strings.NewReplacer("nodes: 3", "nodes: 2", "disk.delay: {on: leader, op: fsync, add: 20ms}",
 			"net.delay: {"+words+", add: 5ms}").Replace(smallScenario)
@@ -17,7 +17,7 @@ func TestTheOnlyFollowerHasNoLinkToItself(t *testing.T) {
 	}
 }
 
-func TestValidateNetworkFaults(t *testing.T) {
+func TestNetworkFaultParametersAreValidated(t *testing.T) {
 	for _, tt := range []struct{ fault, err string }{
 		{"net.delay: {from: leader, add: 5ms, jitter: 1ms, dist: pareto, corr: 30%, order: keep}", ""},
 		{`net.delay: {from: leader, trace: "5ms, 20ms, 1ms"}`, ""},

@@ -13,24 +13,24 @@ import (
 const maxOpsCacheEntries = 64
 
 // An opsCacheKey holds the inputs that determine the operations of a plan.
-type loadAndSeed struct {
+type opsCacheKey struct {
 	load string // the load encoded as JSON
 	seed uint64
 }
 
 var (
 	opsCacheMu sync.Mutex // guards opsCache; not held while operations are hashed
-	opsCache   = map[loadAndSeed]plan.Ops{}
+	opsCache   = map[opsCacheKey]plan.Ops{}
 )
 
 // describeOpsCached is like [workload.Describe], but caches its results. Hashing the generated operations takes most of
 // the time needed to resolve a plan, and the plans of a test suite or a series of runs often have the same load.
-func describeOps(l plan.Load, seed uint64) plan.Ops {
+func describeOpsCached(l plan.Load, seed uint64) plan.Ops {
 	encoded, err := json.Marshal(l)
 	if err != nil {
 		return workload.Describe(l, seed)
 	}
-	key := loadAndSeed{string(encoded), seed}
+	key := opsCacheKey{string(encoded), seed}
 	opsCacheMu.Lock()
 	ops, ok := opsCache[key]
 	opsCacheMu.Unlock()

@@ -33,7 +33,7 @@ func (doc *document) applyOverrides(set []string) (errs Errors) {
 			}
 			if u, ok := err.(*unknownPathError); ok {
 				_, value, _ := strings.Cut(text, "=")
-				e.Hint = doc.pathHint(u, value)
+				e.Hint = doc.hintForUnknownPath(u, value)
 			}
 			errs = append(errs, e)
 		}
@@ -48,7 +48,7 @@ func (doc *document) applyOverride(text string) error {
 		return &hintedError{"expected PATH=VALUE", "for example workload.load.rate=500/s"}
 	}
 	path = normalizePath(path)
-	t, err := doc.findSite(path)
+	t, err := doc.findOverrideSite(path)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (doc *document) applyOverride(text string) error {
 	if err != nil {
 		return err
 	}
-	if doc.treeDiffers {
+	if doc.treeDiffersFromText {
 		if err := t.setInTree(yaml); err != nil {
 			return fmt.Errorf("%s is not valid here: %v", value, err)
 		}
@@ -87,11 +87,11 @@ func normalizePath(path string) string {
 	if strings.HasPrefix(path, "workload.mix.") {
 		return strings.ToLower(path)
 	}
-	return dottedIndex().ReplaceAllString(path, "$1[$2]")
+	return dottedIndexRegexp().ReplaceAllString(path, "$1[$2]")
 }
 
 // dottedIndexRegexp matches a list index that is written after a dot, as in timeline.load.0 for timeline.load[0].
-var dottedIndex = sync.OnceValue(func() *regexp.Regexp {
+var dottedIndexRegexp = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(timeline\.(?:faults|load|actions|fixes)|expect|checks)\.([0-9]+)\b`)
 })
 
@@ -102,7 +102,7 @@ func (t overrideSite) setInTree(yaml string) error {
 	if err != nil {
 		return err
 	}
-	for _, key := range slices.Backward(t.missing) {
+	for _, key := range slices.Backward(t.missingFields) {
 		n = &yamldoc.Node{Kind: yamldoc.Mapping, Keys: []yamldoc.Entry{{Key: key, Value: n}}}
 	}
 	n.EachNode(func(n *yamldoc.Node) {
@@ -113,7 +113,7 @@ func (t overrideSite) setInTree(yaml string) error {
 			n.Keys[i].At = t.node.At
 		}
 	})
-	if len(t.missing) == 0 {
+	if len(t.missingFields) == 0 {
 		*t.node = *n
 	} else {
 		t.node.Keys = append(t.node.Keys, n.Keys...)
@@ -123,28 +123,28 @@ func (t overrideSite) setInTree(yaml string) error {
 
 // An overrideSite is the place in a YAML tree that a --set override changes.
 type overrideSite struct {
-	node    *yamldoc.Node  // the node to replace or, if missingFields is not empty, the mapping to add to
-	entry   *yamldoc.Entry // the mapping entry that holds node; nil if node is not in a mapping
-	missing []string       // field names of the override's path that do not exist yet below node
-	spec    *spec          // describes the values that are valid at the override's path
+	node          *yamldoc.Node  // the node to replace or, if missingFields is not empty, the mapping to add to
+	entry         *yamldoc.Entry // the mapping entry that holds node; nil if node is not in a mapping
+	missingFields []string       // field names of the override's path that do not exist yet below node
+	spec          *spec          // describes the values that are valid at the override's path
 }
 
 // findOverrideSite returns the place in the document's YAML tree that an override of path changes. It returns an error
 // if scenarios have no such path, or if the path does not fit the document.
-func (doc *document) findSite(path string) (overrideSite, error) {
+func (doc *document) findOverrideSite(path string) (overrideSite, error) {
 	sp := scenarioSpec(new(Scenario))
 	t := overrideSite{node: doc.root}
-	for rest, done := path, ""; rest != ""; {
-		if len(sp.fields) == 0 && sp.item == nil && sp.valueForKey == nil {
-			return t, fmt.Errorf("%s is a value and has no fields", done)
+	for rest, prefix := path, ""; rest != ""; {
+		if len(sp.fields) == 0 && sp.itemSpec == nil && sp.specForKey == nil {
+			return t, fmt.Errorf("%s is a value and has no fields", prefix)
 		}
-		if sp.item != nil {
-			i, after, err := cutListIndex(rest, done)
+		if sp.itemSpec != nil {
+			i, after, err := cutListIndex(rest, prefix)
 			if err != nil {
 				return t, err
 			}
 			n := 0
-			if len(t.missing) == 0 && t.node.Kind == yamldoc.List {
+			if len(t.missingFields) == 0 && t.node.Kind == yamldoc.List {
 				n = len(t.node.Items)
 			}
 			if i >= n {
@@ -152,34 +152,34 @@ func (doc *document) findSite(path string) (overrideSite, error) {
 				if n == 1 {
 					entries = "entry"
 				}
-				return t, fmt.Errorf("%s[%d] does not exist: %s has %d %s", done, i, done, n, entries)
+				return t, fmt.Errorf("%s[%d] does not exist: %s has %d %s", prefix, i, prefix, n, entries)
 			}
 			t.node = t.node.Items[i]
 			t.entry = nil
-			sp, done, rest = sp.item(i), path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
+			sp, prefix, rest = sp.itemSpec(i), path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
 			continue
 		}
 		f, after := sp.matchField(rest)
 		if f == nil {
-			return t, doc.unknownPath(sp, rest, done)
+			return t, doc.newUnknownPathError(sp, rest, prefix)
 		}
 		switch e := t.node.Entry(f.name); {
-		case len(t.missing) == 0 && e == nil && otherFaultKind(t.node, f.name) != "":
-			is := otherFaultKind(t.node, f.name)
+		case len(t.missingFields) == 0 && e == nil && otherFaultKind(t.node, f.name) != "":
+			actualKind := otherFaultKind(t.node, f.name)
 			return t, &hintedError{
-				fmt.Sprintf("%s is %s, not %s", done, is, f.name),
-				fmt.Sprintf("name a field of %s, or set %s as a whole", is, done),
+				fmt.Sprintf("%s is %s, not %s", prefix, actualKind, f.name),
+				fmt.Sprintf("name a field of %s, or set %s as a whole", actualKind, prefix),
 			}
-		case len(t.missing) > 0 || (t.node.Kind == yamldoc.Mapping && e == nil):
-			t.missing = append(t.missing, f.name)
+		case len(t.missingFields) > 0 || (t.node.Kind == yamldoc.Mapping && e == nil):
+			t.missingFields = append(t.missingFields, f.name)
 		case t.node.Kind != yamldoc.Mapping:
 			return t, fmt.Errorf("%s is %s in this file and has no %s; set it as a whole: %s={%s: ...}",
-				done, t.node.Kind, f.name, done, f.name)
+				prefix, t.node.Kind, f.name, prefix, f.name)
 		default:
 			t.node = e.Value
 			t.entry = e
 		}
-		sp, done, rest = f.spec, path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
+		sp, prefix, rest = f.spec, path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
 	}
 	t.spec = sp
 	return t, nil
@@ -202,11 +202,11 @@ func otherFaultKind(n *yamldoc.Node, requested string) string {
 // matchField returns the field that path begins with, and the rest of the path. A field name may contain dots, as
 // disk.delay does.
 func (s *spec) matchField(path string) (*field, string) {
-	if s.valueForKey != nil { // a user-chosen key may contain dots, unless its value has fields
-		if i := strings.IndexByte(path, '.'); i > 0 && len(s.valueForKey("").fields) > 0 {
-			return &field{path[:i], false, s.valueForKey(path[:i])}, path[i:]
+	if s.specForKey != nil { // a user-chosen key may contain dots, unless its value has fields
+		if i := strings.IndexByte(path, '.'); i > 0 && len(s.specForKey("").fields) > 0 {
+			return &field{path[:i], false, s.specForKey(path[:i])}, path[i:]
 		}
-		return &field{path, false, s.valueForKey(path)}, ""
+		return &field{path, false, s.specForKey(path)}, ""
 	}
 	for i := range s.fields {
 		if after, ok := strings.CutPrefix(path, s.fields[i].name); ok &&
@@ -219,10 +219,10 @@ func (s *spec) matchField(path string) (*field, string) {
 
 // cutListIndex splits a leading list index off rest. For "[2].more" it returns 2 and ".more". listPath is the path of
 // the list, for the error message.
-func cutListIndex(rest, done string) (int, string, error) {
+func cutListIndex(rest, listPath string) (int, string, error) {
 	i, after, ok := yamldoc.CutIndex(rest)
 	if !ok {
-		return 0, "", &hintedError{fmt.Sprintf("%s is a list", done), fmt.Sprintf("add an index, such as %s[0]", done)}
+		return 0, "", &hintedError{fmt.Sprintf("%s is a list", listPath), fmt.Sprintf("add an index, such as %s[0]", listPath)}
 	}
 	return i, after, nil
 }
@@ -247,7 +247,7 @@ func asYAML(value string) (string, error) {
 
 // setInText writes value into doc.text at the site t.
 func (doc *document) setInText(t overrideSite, value string) error {
-	if len(t.missing) > 0 {
+	if len(t.missingFields) > 0 {
 		return doc.insertFields(t, value)
 	}
 	from, to, err := doc.byteRange(t)
@@ -258,21 +258,21 @@ func (doc *document) setInText(t overrideSite, value string) error {
 		value = " " + value
 	}
 	// Count the line breaks of the old value and keep them, so that the following lines keep their numbers.
-	lost := strings.Count(doc.text[from:to], "\n")
-	doc.text = doc.text[:from] + value + strings.Repeat("\n", lost) + doc.text[to:]
+	lineBreaks := strings.Count(doc.text[from:to], "\n")
+	doc.text = doc.text[:from] + value + strings.Repeat("\n", lineBreaks) + doc.text[to:]
 	return nil
 }
 
 // insertFields adds fields that the file lacks, either after the opening brace of a flow mapping or as a new line above
 // the first field of a block mapping.
 func (doc *document) insertFields(t overrideSite, value string) error {
-	last := len(t.missing) - 1
-	added := t.missing[last] + ": " + value
+	last := len(t.missingFields) - 1
+	added := t.missingFields[last] + ": " + value
 	for i := last - 1; i >= 0; i-- {
-		added = t.missing[i] + ": {" + added + "}"
+		added = t.missingFields[i] + ": {" + added + "}"
 	}
 	if t.node.Kind != yamldoc.Mapping {
-		return fmt.Errorf("%s cannot be added to %s", strings.Join(t.missing, "."), t.node.Kind)
+		return fmt.Errorf("%s cannot be added to %s", strings.Join(t.missingFields, "."), t.node.Kind)
 	}
 	if t.node.Flow {
 		at := doc.offset(t.node.At) + 1

@@ -39,7 +39,7 @@ expect:
     write is lost
 `
 
-func TestOverridesPreserveTheRestOfTheFile(t *testing.T) {
+func TestCommandLineOverridesLeaveTheRestOfTheFileUnchanged(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		set      []string
@@ -86,7 +86,7 @@ func TestOverridesPreserveTheRestOfTheFile(t *testing.T) {
 	}
 }
 
-func TestOverridesKeepTheUsersLineNumbers(t *testing.T) {
+func TestCommandLineOverridesPreserveOriginalLineNumbers(t *testing.T) {
 	src := strings.Replace(mixedStyleScenario, "  keys:\n", "  keys: {}\n", 1)
 	s, _, err := parse([]byte(src), "x.yaml", []string{"seed=9", "timeline.baseline=2s"})
 	if err != nil {
@@ -108,7 +108,7 @@ func TestOverridesKeepTheUsersLineNumbers(t *testing.T) {
 	}
 }
 
-func TestInvalidOverridesAreRejected(t *testing.T) {
+func TestInvalidCommandLineOverridesAreRejected(t *testing.T) {
 	for _, tt := range []struct{ set, want string }{
 		{"seed", "--set seed  expected PATH=VALUE"},
 		{"=5", "expected PATH=VALUE"},

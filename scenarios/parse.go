@@ -126,8 +126,8 @@ type document struct {
 
 	// treeDiffersFromText is true if root is not simply the parsed text, for example because aliases or variables were
 	// expanded. Overrides then change root instead of text.
-	treeDiffers      bool
-	hasExternalInput bool // whether root depends on another file or on environment variables
+	treeDiffersFromText bool
+	hasExternalInput    bool // whether root depends on another file or on environment variables
 	// hadSecrets is true if the file contains secrets, even if they are only under the ignored keys that start with
 	// "x-".
 	hadSecrets bool
@@ -136,7 +136,7 @@ type document struct {
 	analysisOnly bool
 	clusterOnly  bool // whether the document was loaded by [LoadCluster]
 	// parents lists the files that the document inherits from through extends, the direct parent first.
-	parents []parent
+	parents []parentFile
 	// extendsLine is the line of the file's extends field, or 0 if it has none.
 	extendsLine int
 	// sweepSecrets holds the secrets of the sweep file from which this document was generated. It is nil for an
@@ -157,7 +157,7 @@ func (doc *document) parseText() (err error) {
 func (doc *document) load(original []byte, set []string) (*Scenario, []byte, error) {
 	errs := doc.applyOverrides(set)
 	src := doc.storedSource(original)
-	if doc.treeDiffers && errs == nil {
+	if doc.treeDiffersFromText && errs == nil {
 		if _, err := yamldoc.Parse(string(src)); err != nil { // the merged files may exceed the limits of a single file
 			errs = Errors{{File: doc.name, Line: 1, Col: 1, Msg: "after expansion, " + err.(*yamldoc.Error).Msg}}
 		}
@@ -187,7 +187,7 @@ func (doc *document) lines() []string { return strings.Split(doc.text, "\n") }
 // userLine converts a line number of doc.text to the line number in the user's file. It returns 0 for a line that an
 // override added. For a line of a parent file, it returns the line of the extends field.
 func (doc *document) userLine(line int) int {
-	if from, _ := doc.origin(line); from != doc {
+	if from, _ := doc.fileOfLine(line); from != doc {
 		return doc.extendsLine
 	}
 	if slices.Contains(doc.insertedLines, line) {
@@ -237,16 +237,16 @@ func (doc *document) errorAt(n *yamldoc.Node, err error) *Error {
 func (doc *document) locateError(e *Error) *Error {
 	e.File = doc.name
 	for _, o := range doc.overrides {
-		if e.Path == o.path || isUnder(e.Path, o.path) {
+		if e.Path == o.path || isDescendantPath(e.Path, o.path) {
 			return &Error{File: "--set " + o.text, Path: e.Path, Msg: e.Msg, Hint: e.Hint, suggestion: e.suggestion}
 		}
 	}
 	if e.Line == 0 {
 		return e
 	}
-	from, line := doc.origin(e.Line)
+	from, line := doc.fileOfLine(e.Line)
 	lines := from.lines()
-	e.File, e.Line, e.Excerpt = from.name, from.userLine(line), excerpt(lines, from.userLine, line, e.Col, e.Width)
+	e.File, e.Line, e.Excerpt = from.name, from.userLine(line), formatExcerpt(lines, from.userLine, line, e.Col, e.Width)
 	if line <= len(lines) {
 		if _, hint := findLookalike(lines[line-1]); hint != "" {
 			if e.Hint != "" {
@@ -308,12 +308,12 @@ func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
 		return s, errs
 	}
 	full := s.withDefaults()
-	for _, p := range full.problems() {
+	for _, p := range full.validateWithRemedies() {
 		if d.decodeFailed(p.path) || slices.ContainsFunc(p.dependsOn, d.decodeFailed) {
 			continue // the decoder has already reported an error in this field or in one that it depends on
 		}
 		m := d.spanOf(p.path)
-		e := &Error{Path: p.path, Line: m.at.Line, Col: m.at.Col, Width: m.width, Msg: p.msg, Hint: p.hint}
+		e := &Error{Path: p.path, Line: m.pos.Line, Col: m.pos.Col, Width: m.width, Msg: p.msg, Hint: p.hint}
 		e.suggestion = p.suggestion
 		if p.width > 0 {
 			e.Col, e.Width = spanInsideValue(doc.root.Find(p.path), m, p)
@@ -328,7 +328,7 @@ func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
 	})
 	// Remove duplicate errors. A value with a YAML anchor is decoded once for each alias of it.
 	d.errs = slices.CompactFunc(d.errs, func(a, b *Error) bool {
-		return doc.treeDiffers && a.Line == b.Line && a.Col == b.Col && a.Msg == b.Msg
+		return doc.treeDiffersFromText && a.Line == b.Line && a.Col == b.Col && a.Msg == b.Msg
 	})
 	for i, e := range d.errs {
 		d.errs[i] = doc.locateError(e)
@@ -366,14 +366,14 @@ func (d *decoder) spanOf(path string) sourceSpan {
 // opening quote. If the value spans several lines, it returns the position of the whole value.
 func spanInsideValue(n *yamldoc.Node, m sourceSpan, p problem) (col, width int) {
 	if n == nil || n.Raw == "" {
-		return m.at.Col, m.width
+		return m.pos.Col, m.width
 	}
 	shift := 0
 	if n.Raw != n.Text {
 		shift = strings.Index(n.Raw, n.Text)
 		if shift < 0 {
-			return m.at.Col, m.width
+			return m.pos.Col, m.width
 		}
 	}
-	return m.at.Col + shift + p.start, p.width
+	return m.pos.Col + shift + p.start, p.width
 }

@@ -33,7 +33,7 @@ expect:
   - p99(put) during f1 < 3x baseline
 `
 
-func TestParseFullScenario(t *testing.T) {
+func TestParseDecodesEverySectionOfAScenario(t *testing.T) {
 	got, err := Parse([]byte(`version: 1
 name: whole
 target: {kind: kvserver, nodes: 5, config: {log: bolt, reads: lease, heartbeat: 300ms, lease: 200ms, snapshot_threshold: 10k, codec: xml, codec_bloat: 4KiB}}
@@ -99,7 +99,7 @@ seed: 18446744073709551615
 	}
 }
 
-func TestDefaultsAreFilledIn(t *testing.T) {
+func TestParseFillsInDefaultsForOmittedFields(t *testing.T) {
 	got, err := Parse([]byte("version: 1\nname: x\ntimeline: {baseline: 1s}\n"), "x.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func TestDefaultsAreFilledIn(t *testing.T) {
 	}
 }
 
-func TestClosedLoadAcceptsShorthandAndMapping(t *testing.T) {
+func TestClosedLoopLoadCanBeWrittenAsAWordOrAMapping(t *testing.T) {
 	for _, load := range []string{"closed", "{closed: true, clients: 8}"} {
 		s, err := Parse([]byte(strings.Replace(smallScenario, "{rate: 100/s}", load, 1)), "x.yaml")
 		if err != nil || !s.Workload.Load.Closed || s.Workload.Load.Rate != 0 {
@@ -415,7 +415,7 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 	{"name: small", "name: sm\xffall", "\xff", "not UTF-8", ""},
 }
 
-func TestErrorsPointAtTheInvalidText(t *testing.T) {
+func TestParseErrorsPointAtTheInvalidText(t *testing.T) {
 	for _, tt := range invalidEdits {
 		if strings.Count(smallScenario, tt.old) != 1 {
 			t.Fatalf("%q is %d times in the scenario", tt.old, strings.Count(smallScenario, tt.old))
@@ -449,7 +449,7 @@ func TestErrorsPointAtTheInvalidText(t *testing.T) {
 
 // The test checks that a fault whose injection mechanism needs a loop device can be combined with other disk faults,
 // unless those faults need slowfs, brownout's FUSE file system.
-func TestLoopDeviceAndSlowFSFaultsCannotBeCombined(t *testing.T) {
+func TestFaultsThatNeedALoopDeviceAndFUSECannotBeCombined(t *testing.T) {
 	for _, tt := range []struct{ otherFault, err string }{
 		{"disk.delay: {on: n1, add: 5ms}", ""},
 		{"disk.delay: {on: n1, add: 5ms, provider: seccomp}", ""},
@@ -469,7 +469,7 @@ func TestLoopDeviceAndSlowFSFaultsCannotBeCombined(t *testing.T) {
 }
 
 // The test checks which faults are accepted for each value of target.disk.
-func TestPlainDiskRejectsFaultsThatNeedSlowFS(t *testing.T) {
+func TestFaultsThatNeedFUSEAreRejectedOnTheHostFileSystem(t *testing.T) {
 	for _, tt := range []struct{ disk, fault, err string }{
 		{"plain", "disk.delay: {on: leader, add: 5ms}", ""},
 		{"plain", "net.delay: {from: leader, add: 5ms}", ""},
@@ -577,9 +577,9 @@ func TestLongErrorMessagesAreShortened(t *testing.T) {
 	}
 }
 
-// TestTracePathIsRelativeToTheScenarioFile checks that a trace file is found in the scenario's directory, which is not
+// TestDelayTraceFilePathIsRelativeToTheScenarioFile checks that a trace file is found in the scenario's directory, which is not
 // the working directory, and that its delays are embedded in the scenario.
-func TestTracePathIsRelativeToTheScenarioFile(t *testing.T) {
+func TestDelayTraceFilePathIsRelativeToTheScenarioFile(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "delays.txt"), []byte("5ms\n5ms\n80ms\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -611,7 +611,7 @@ func TestParseRejectsFilesThatAreNotScenarios(t *testing.T) {
 		{"two documents", smallScenario + "---\n" + smallScenario, "a second document"},
 		{"deep brackets", "a: " + strings.Repeat("[", 5000), "nested deeper"},
 		{"deep dashes", strings.Repeat("- ", 5000) + "a", "nested deeper"},
-		{"deep indentation", deepIndent(200), "nested deeper"},
+		{"deep indentation", deeplyNestedYAML(200), "nested deeper"},
 		{"too large", strings.Repeat("# xxxxxxxxxxxxxx\n", 80_000), "bytes; the limit is"},
 		{"too many words", strings.Repeat("a: b\n", 30_000), "the file is too large"},
 		{"open quote", `name: "x`, ""},
@@ -641,7 +641,7 @@ func TestOversizedFileErrorIncludesTheSize(t *testing.T) {
 }
 
 // deeplyNestedYAML returns n block mappings that are nested in each other.
-func deepIndent(n int) string {
+func deeplyNestedYAML(n int) string {
 	var b strings.Builder
 	for i := range n {
 		fmt.Fprintf(&b, "%sa:\n", strings.Repeat(" ", i))
@@ -664,7 +664,7 @@ func TestParseAcceptsByteOrderMarkAndCRLF(t *testing.T) {
 	}
 }
 
-func TestLoadExplainsMissingScenarios(t *testing.T) {
+func TestLoadingAMissingScenarioReturnsAnErrorWithAHint(t *testing.T) {
 	dir := t.TempDir()
 	for _, tt := range []struct{ arg, want string }{
 		{"quickstrat", `did you mean "quickstart"?`},

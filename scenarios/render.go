@@ -12,9 +12,9 @@ const flattenedHeader = "# Flattened by brownout: extends, aliases, variables an
 // content of the file as it was read. Each secret is replaced by a reference to an environment variable.
 func (doc *document) storedSource(original []byte) []byte {
 	secrets := doc.findSecrets()
-	root, masked := storedTree(doc.root, "", secrets)
+	root, masked := treeForStorage(doc.root, "", secrets)
 	switch {
-	case doc.treeDiffers && (masked || doc.hadSecrets):
+	case doc.treeDiffersFromText && (masked || doc.hadSecrets):
 	case masked:
 		// Keep the user's formatting if replacing the secrets in the text gives the same tree as replacing them in the
 		// tree.
@@ -24,7 +24,7 @@ func (doc *document) storedSource(original []byte) []byte {
 		}
 	case !doc.hasExternalInput && len(doc.overrides) == 0:
 		return original
-	case !doc.treeDiffers:
+	case !doc.treeDiffersFromText:
 		return []byte(doc.text)
 	}
 	return []byte(flattenedHeader + root.Block(""))

@@ -29,8 +29,8 @@ func repeatSpec(repeat **Repeat) *spec {
 	r := &Repeat{}
 	length := durationSpec("how long the repetitions go on", "2h", &r.For)
 	return &spec{
-		doc:  "repeat the faults, load entries and actions, as in a soak test; a duration is short for {for: DURATION}",
-		leaf: length.leaf, beforeDecode: func(*yamldoc.Node) { *repeat = r }, fields: []field{
+		doc:    "repeat the faults, load entries and actions, as in a soak test; a duration is short for {for: DURATION}",
+		scalar: length.scalar, beforeDecode: func(*yamldoc.Node) { *repeat = r }, fields: []field{
 			{"for", true, length},
 			{"every", false, durationSpec("time between the starts of two repetitions (default: until the last entry "+
 				"ends, plus the length of recovery)", "1m", &r.Every)},
@@ -44,7 +44,7 @@ func (t Timeline) repetitions() *plan.Repeat {
 	if t.Repeat == nil {
 		return nil
 	}
-	_, end := t.entrySpan()
+	_, end := t.entriesTimeRange()
 	every := max(cmp.Or(t.Repeat.Every, end+cmp.Or(t.Recovery, defaultRepeatGap)), 1)
 	// If the last entry has no duration, add a nanosecond, so that it starts before the fault phase ends.
 	if slices.ContainsFunc(t.entries(), func(e timelineEntry) bool { return e.start == end }) {
@@ -82,13 +82,13 @@ func (t Timeline) addRepetitions(p *plan.Plan) {
 }
 
 // validateRepeat validates timeline.repeat against the entries that it repeats.
-func (t Timeline) repeatProblems() []problem {
+func (t Timeline) validateRepeat() []problem {
 	r := t.Repeat
 	if r == nil {
 		return nil
 	}
-	if out := slices.Concat(checkTimeRange("timeline.repeat.for", r.For, maxRunLength),
-		checkTimeRange("timeline.repeat.every", r.Every, maxRunLength)); out != nil {
+	if out := slices.Concat(checkTimeRange("timeline.repeat.for", r.For, maxRunDuration),
+		checkTimeRange("timeline.repeat.every", r.Every, maxRunDuration)); out != nil {
 		return out
 	}
 	reject := func(field, hint, format string, a ...any) []problem {
@@ -97,7 +97,7 @@ func (t Timeline) repeatProblems() []problem {
 				a...), hint: hint, dependsOn: []string{"timeline"},
 		}}
 	}
-	start, end := t.entrySpan()
+	start, end := t.entriesTimeRange()
 	entries, all := len(t.entries()), t.repetitions()
 	switch show := quantity.Duration; {
 	case entries == 0:

@@ -17,13 +17,13 @@ func replicaSetSpec(v *string) *spec {
 
 // leaderCountSpec returns a spec that decodes how many leaders a replica set of the user's program has: none, one or
 // many.
-func leadersSpec(p func() *plan.Program) *spec {
+func leaderCountSpec(p func() *plan.Program) *spec {
 	var value string
 	sp := textSpec("exec: number of leaders in a replica set (default: one, or as many as leader names)",
 		"many", &value,
 		string(selector.NoLeader), string(selector.OneLeader), string(selector.ManyLeaders))
-	parse := sp.leaf.set
-	sp.leaf.set = func(t string) error {
+	parse := sp.scalar.set
+	sp.scalar.set = func(t string) error {
 		err := parse(t)
 		p().Leaders = selector.Leadership(value)
 		return err
@@ -42,7 +42,7 @@ func (t *Target) validateReplicaSets() (out []problem) {
 			continue
 		}
 		reject := func(field, hint, format string, a ...any) {
-			out = append(out, problem{path: t.pathOf(g, field), msg: fmt.Sprintf(format, a...), hint: hint})
+			out = append(out, problem{path: t.groupFieldPath(g, field), msg: fmt.Sprintf(format, a...), hint: hint})
 		}
 		set := own[0].Set
 		outside := func(n plan.Node) bool { return n.Set != set }
@@ -84,11 +84,11 @@ func (t *Target) validateReplicaSets() (out []problem) {
 }
 
 // groupFieldPath returns the path in the scenario file at which the given field of the node group g is set.
-func (t *Target) pathOf(g plan.Group, field string) string {
+func (t *Target) groupFieldPath(g plan.Group, field string) string {
 	switch {
 	case len(t.Groups) == 0, field == "leaders" && t.Program != nil && t.Program.Leaders != "":
 		return "target." + field
-	case isService(g):
+	case isComposeService(g):
 		return "target.services." + g.Program.Container.Service + "." + field
 	}
 	return "target.groups." + g.Name + "." + field

@@ -21,7 +21,7 @@ import (
 // deterministic: for the same scenario, seed and version, [Encode] returns the same bytes. Its errors have the type
 // [Errors].
 func Resolve(s *Scenario, seed uint64, version string) (*plan.Plan, error) {
-	return resolve(s, seed, version, describeOps)
+	return resolve(s, seed, version, describeOpsCached)
 }
 
 // ResolveBrief is a faster [Resolve], for callers that create many plans. The plan runs the same operations, but lists
@@ -34,7 +34,7 @@ func ResolveBrief(s *Scenario, seed uint64, version string) (*plan.Plan, error) 
 
 // describeNoOps returns an empty list of operations. It replaces the slow workload.Describe where the operations of a
 // plan are not needed.
-func noOps(plan.Load, uint64) plan.Ops { return plan.Ops{} }
+func describeNoOps(plan.Load, uint64) plan.Ops { return plan.Ops{} }
 
 // resolve implements [Resolve]. describe computes the plan's list and hash of the generated operations.
 func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, uint64) plan.Ops) (*plan.Plan, error) {
@@ -46,7 +46,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		return nil, errs
 	}
 	full = full.withDefaults()
-	for _, p := range full.problems() {
+	for _, p := range full.validateWithRemedies() {
 		errs = append(errs, &Error{File: s.File, Path: p.path, Msg: p.msg, Hint: p.hint})
 	}
 	if errs != nil {
@@ -61,7 +61,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	}
 	p.Target.Warnings = full.Target.Warnings
 	if p.SHA256 == "" {
-		p.SHA256 = literalHash(full)
+		p.SHA256 = hashScenarioValue(full)
 	}
 	baselineEnd := full.Timeline.Warmup + full.Timeline.Baseline
 	end := baselineEnd + full.Timeline.Faulty()
@@ -80,9 +80,9 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		firstFix = min(firstFix, r.At)
 	}
 	p.Load.Thin = loadReductions(p.Fixes)
-	p.Load.Entries = full.loadEntries(baselineEnd)
+	p.Load.Entries = full.resolveLoadEntries(baselineEnd)
 	full.Timeline.addRepetitions(p)
-	p.Phases = phases(full.Timeline.Warmup, baselineEnd, firstFix, end, end+full.Timeline.Recovery)
+	p.Phases = phasesFromEndTimes(full.Timeline.Warmup, baselineEnd, firstFix, end, end+full.Timeline.Recovery)
 	for _, e := range full.Expect {
 		p.Expect = append(p.Expect, plan.Expectation{Text: e.Text, Line: e.Line, Col: e.Col})
 	}
@@ -96,7 +96,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 
 // phasesFromEndTimes returns the phases of a run, given the end times of the phases warmup, baseline, fault, fixed and
 // recovery. It omits phases of zero length.
-func phases(ends ...time.Duration) []plan.Phase {
+func phasesFromEndTimes(ends ...time.Duration) []plan.Phase {
 	out := []plan.Phase{}
 	var start time.Duration
 	for i, name := range []string{"warmup", "baseline", "fault", "fixed", "recovery"} {
@@ -118,14 +118,14 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 		Kind: f.Kind, Start: baselineEnd + f.At, End: baselineEnd + f.At + f.length(),
 		On: withShards(f.On), From: withShards(f.From), To: withShards(f.To), Split: withShards(f.Split),
 		Plane: f.Plane, Follow: f.Follow,
-		Provider: f.Provider, Profile: withDefaultDuty(f.Profile), Params: plan.Params{}, Line: f.Line,
+		Provider: f.Provider, Profile: withDefaultDutyCycle(f.Profile), Params: plan.Params{}, Line: f.Line,
 	}
 	for _, p := range k.Params {
 		if v, ok := f.Params[p.Key()]; ok {
 			r.Params[p.Key()] = v
 		} else if p.Never && f.Params.StaysDown() {
 			r.Params[p.Name] = plan.RestartNever
-		} else if hasDefault(k, p, f.Params) {
+		} else if defaultApplies(k, p, f.Params) {
 			v, err := parseParam(p, p.Default)
 			if err != nil {
 				panic(fmt.Sprintf("scenarios: default of %s %s: %v", k.Name, p.Name, err)) // a test parses all defaults
@@ -147,19 +147,19 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 
 // keysToShards replaces each key name in a node selector with the key's shard. For example, "leader of key a" may
 // become "leader of shard 2".
-func keysToShards(words string, shards plan.Slots) string {
-	return selector.InShards(words, func(key string) int { return shards.Shard(slots.Of(key)) })
+func keysToShards(text string, shards plan.Slots) string {
+	return selector.InShards(text, func(key string) int { return shards.Shard(slots.Of(key)) })
 }
 
 // withDefaultDutyCycle returns a copy of the intensity profile p. If p is an on/off cycle without a duty cycle, the
 // copy has the default duty cycle.
-func withDefaultDuty(p *plan.Profile) *plan.Profile {
+func withDefaultDutyCycle(p *plan.Profile) *plan.Profile {
 	if p == nil {
 		return nil
 	}
 	profile := *p
 	if profile.Flap > 0 && profile.Duty == 0 {
-		profile.Duty = defaultDuty
+		profile.Duty = defaultDutyCycle
 	}
 	return &profile
 }
@@ -167,7 +167,7 @@ func withDefaultDuty(p *plan.Profile) *plan.Profile {
 // defaultApplies reports whether the default value of the omitted fault parameter p applies, considering the parameters
 // that the user has given. The default does not apply if p needs another parameter that is missing, or if an
 // alternative to p is given.
-func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
+func defaultApplies(k plan.Kind, p plan.Param, given plan.Params) bool {
 	has := func(name string) bool {
 		other, _ := findParam(k, name)
 		return given.Has(other.Key())
@@ -180,7 +180,7 @@ func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
 func (s *Scenario) planLoad() plan.Load {
 	w := s.Workload
 	if !w.Source().Adjustable {
-		return w.toolLoad()
+		return w.planLoadForTool()
 	}
 	l := plan.Load{
 		Keys: int(w.Keys.Count), Dist: w.Keys.Dist, ValueSize: int(w.Value), Compression: cmp.Or(w.Compression, 1),
@@ -189,22 +189,22 @@ func (s *Scenario) planLoad() plan.Load {
 		Keepalive: w.Keepalive, MaxClients: w.Load.MaxClients,
 		Jitter: w.Load.Jitter / 100, RetryBudget: w.Load.RetryBudget / 100, Preload: w.Keys.Preload,
 	}
-	l.Zipf, l.Hot = w.Keys.distParams()
-	l.HTTP = w.httpLoad()
-	row, _ := catalog.For(l) // validation has checked the kind
-	l.Mix = sharesInOrder(w.Mix, row.Ops)
-	l.Settings = row.WithDefaults(w.Settings)
+	l.Zipf, l.Hot = w.Keys.distributionParams()
+	l.HTTP = w.planHTTPLoad()
+	workloadKind, _ := catalog.For(l) // validation has checked the kind
+	l.Mix = sharesInOrder(w.Mix, workloadKind.Ops)
+	l.Settings = workloadKind.WithDefaults(w.Settings)
 	return l
 }
 
 // distributionParams returns the exponent of a Zipf distribution, and the fraction of the operations that use the hot
 // key. Each result is 0 if the keys have a different distribution.
-func (k Keys) distParams() (zipf, hot float64) {
+func (k Keys) distributionParams() (zipf, hot float64) {
 	switch k.Dist {
 	case "zipf":
-		return cmp.Or(k.Zipf, defaultZipf), 0
+		return cmp.Or(k.Zipf, defaultZipfExponent), 0
 	case plan.HotDist:
-		return 0, cmp.Or(k.Hot, defaultHotPercent) / 100
+		return 0, cmp.Or(k.Hot, defaultHotKeyPercent) / 100
 	}
 	return 0, 0
 }
@@ -222,7 +222,7 @@ func sharesInOrder(mix []plan.Share, ops []string) (out []plan.Share) {
 
 // hashScenarioValue returns the SHA-256 of s encoded as JSON. The hash identifies a scenario that was built in Go code
 // and has no file.
-func literalHash(s Scenario) string {
+func hashScenarioValue(s Scenario) string {
 	b, err := json.Marshal(s)
 	if err != nil {
 		panic(fmt.Sprintf("scenarios: encode literal: %v", err)) // the scenario is plain data, which always encodes

@@ -16,7 +16,7 @@ import (
 	"brownout/internal/workload"
 )
 
-var update = flag.Bool("update", false, "write the golden files")
+var updateGolden = flag.Bool("update", false, "write the golden files")
 
 func mustParse(t testing.TB, src string) *Scenario {
 	t.Helper()
@@ -38,7 +38,7 @@ func TestEncodedPlanMatchesGoldenFile(t *testing.T) {
 	p.Ops.Rows = p.Ops.Rows[:12]
 	got := Encode(p)
 	const golden = "testdata/small.plan.json"
-	if *update {
+	if *updateGolden {
 		if err := os.WriteFile(golden, got, 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -146,7 +146,7 @@ func TestResolveComputesPhaseBoundaries(t *testing.T) {
 	}
 }
 
-func TestPlanIncludesFaultParameterDefaults(t *testing.T) {
+func TestPlanIncludesDefaultValuesOfFaultParameters(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -178,7 +178,7 @@ func TestPlanIncludesFaultParameterDefaults(t *testing.T) {
 		if k.Name == "codec.switch" {
 			f.Params["codec"] = "json" // the default codec would change nothing, which validation rejects
 		}
-		p, err := resolve(&Scenario{Name: "x", Timeline: Timeline{Faults: []Fault{f}}}, 1, "v0", noOps)
+		p, err := resolve(&Scenario{Name: "x", Timeline: Timeline{Faults: []Fault{f}}}, 1, "v0", describeNoOps)
 		if err != nil {
 			t.Errorf("%s: %v", k.Name, err)
 			continue
@@ -193,7 +193,7 @@ func TestPlanIncludesFaultParameterDefaults(t *testing.T) {
 
 // The test checks that a plan omits the default value of a fault parameter that has no effect in combination with the
 // given parameters.
-func TestInapplicableDefaultsAreOmitted(t *testing.T) {
+func TestPlanOmitsDefaultsOfFaultParametersThatHaveNoEffect(t *testing.T) {
 	for _, tt := range []struct {
 		kind  string
 		given plan.Params
@@ -212,7 +212,7 @@ func TestInapplicableDefaultsAreOmitted(t *testing.T) {
 	}
 }
 
-func TestResolveValidatesGoLiterals(t *testing.T) {
+func TestResolveValidatesScenariosBuiltInGoCode(t *testing.T) {
 	ok := Scenario{Name: "x", Timeline: Timeline{Baseline: time.Second}}
 	if _, err := Resolve(&ok, 1, "v0"); err != nil {
 		t.Fatal(err)
@@ -306,18 +306,18 @@ func FuzzParse(f *testing.F) {
 		if s.Workload.Keys.Count > 10_000 { // building the zipf table for many keys is slow
 			return
 		}
-		few := func(l plan.Load, seed uint64) plan.Ops { // hashing all operations would take most of the time
+		describeFirstOps := func(l plan.Load, seed uint64) plan.Ops { // hashing all operations would take most of the time
 			ops, stream := plan.Ops{}, workload.NewStream(l, seed)
 			for range 20 {
 				ops.Rows = append(ops.Rows, stream.Next())
 			}
 			return ops
 		}
-		a, err := resolve(s, s.Seed, "v0", few)
+		a, err := resolve(s, s.Seed, "v0", describeFirstOps)
 		if err != nil {
 			t.Fatalf("parsed, but: %v\n%s", err, src)
 		}
-		b, err := resolve(s, s.Seed, "v0", few)
+		b, err := resolve(s, s.Seed, "v0", describeFirstOps)
 		if err != nil || !bytes.Equal(Encode(a), Encode(b)) {
 			t.Fatalf("resolved twice to different bytes: %v", err)
 		}

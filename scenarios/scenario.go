@@ -201,10 +201,10 @@ type Expectation struct {
 // fault, load entry or action or, if the timeline repeats, at the end of the repetitions.
 func (t Timeline) Faulty() (end time.Duration) {
 	if t.Repeat != nil {
-		return t.Repeat.For + t.margin()
+		return t.Repeat.For + t.faultPhaseMargin()
 	}
-	_, end = t.entrySpan()
-	return end + t.margin()
+	_, end = t.entriesTimeRange()
+	return end + t.faultPhaseMargin()
 }
 
 // A timelineEntry summarizes a fault, a load entry or an action. It holds the ID, kind and name by which expectations
@@ -215,7 +215,7 @@ type timelineEntry struct {
 }
 
 // timelineEntryPaths lists the paths of the YAML lists that hold faults, load entries and actions.
-var entryPaths = []string{"timeline.faults", "timeline.load", "timeline.actions"}
+var timelineEntryPaths = []string{"timeline.faults", "timeline.load", "timeline.actions"}
 
 // entries returns the faults, load entries and actions, which make up the fault phase.
 func (t Timeline) entries() (out []timelineEntry) {
@@ -223,17 +223,17 @@ func (t Timeline) entries() (out []timelineEntry) {
 		out = append(out, timelineEntry{faultID(i), f.Kind, "", f.At, f.At + f.length()})
 	}
 	for i, e := range t.Load {
-		out = append(out, timelineEntry{loadID(i), plan.LoadKind, e.Name, e.At, e.At + e.For})
+		out = append(out, timelineEntry{loadEntryID(i), plan.LoadKind, e.Name, e.At, e.At + e.For})
 	}
 	for i, a := range t.Actions {
-		out = append(out, timelineEntry{plan.ActionID(i), a.Kind, "", a.At, a.At + a.length()})
+		out = append(out, timelineEntry{plan.ActionID(i), a.Kind, "", a.At, a.At + a.actionLength()})
 	}
 	return out
 }
 
 // entriesTimeRange returns the earliest start and the latest end of the faults, load entries and actions, without
 // repetitions.
-func (t Timeline) entrySpan() (start, end time.Duration) {
+func (t Timeline) entriesTimeRange() (start, end time.Duration) {
 	for i, e := range t.entries() {
 		if i == 0 || e.start < start {
 			start = e.start

@@ -18,38 +18,38 @@ const schemaID = "https://brownout.invalid/schema/scenario-1.json"
 // match both cases. They accept everything that package quantity accepts, and reject the mistakes that an editor can
 // detect.
 const (
-	numberPattern   = `\s*\+?[0-9.][0-9_,.]*(e[+-]?[0-9]+)?\s*`
-	zeroPattern     = `^\s*[0.]+\s*$`
-	timeUnitPattern = `([nuµμm]?s(ecs?)?|(nano|micro|milli)?seconds?|millis?|m(in(ute)?s?)?|h((ou)?rs?)?|d(ays?)?)`
-	timePattern     = `(` + numberPattern + timeUnitPattern + `\s*)+`
-	sharePattern    = numberPattern + `(%|percent|pct)\s*`
-	perSecond       = `\s*(ps|/\s*s(ec(ond)?)?)`
+	numberPattern       = `\s*\+?[0-9.][0-9_,.]*(e[+-]?[0-9]+)?\s*`
+	zeroPattern         = `^\s*[0.]+\s*$`
+	timeUnitPattern     = `([nuµμm]?s(ecs?)?|(nano|micro|milli)?seconds?|millis?|m(in(ute)?s?)?|h((ou)?rs?)?|d(ays?)?)`
+	timePattern         = `(` + numberPattern + timeUnitPattern + `\s*)+`
+	percentValuePattern = numberPattern + `(%|percent|pct)\s*`
+	perSecondPattern    = `\s*(ps|/\s*s(ec(ond)?)?)`
 
 	durationPattern = `^` + timePattern + `$|` + zeroPattern
 	// delayWithJitterPattern matches a duration with an optional jitter, such as 5ms ± 1ms.
-	spreadPattern  = `^(` + timePattern + `|0\s*)((±|\+/?-)(` + timePattern + `|\s*0))?$`
-	sizePattern    = `^` + numberPattern + `(([kmgt]i?)?b(ytes?)?|[kmgt]i?)\s*$|` + zeroPattern
-	bitRatePattern = `^` + numberPattern + `([kmgt]i?)?(bits?(` + perSecond + `)?|b(ytes?)?` + perSecond +
+	delayWithJitterPattern = `^(` + timePattern + `|0\s*)((±|\+/?-)(` + timePattern + `|\s*0))?$`
+	sizePattern            = `^` + numberPattern + `(([kmgt]i?)?b(ytes?)?|[kmgt]i?)\s*$|` + zeroPattern
+	bitRatePattern         = `^` + numberPattern + `([kmgt]i?)?(bits?(` + perSecondPattern + `)?|b(ytes?)?` + perSecondPattern +
 		`)\s*$|` + zeroPattern
-	byteRatePattern = bitRatePattern
-	percentPattern  = `^` + sharePattern + `$|` + zeroPattern
-	cpuPattern      = `^` + numberPattern + `(%|percent|pct|m|(m|v|milli)?(cpu|core)s?)\s*$`
-	ratioPattern    = `^` + numberPattern + `(x|×|\*|times)\s*$`
-	ratePattern     = `^` + sharePattern + `of\s+(the\s+)?max(imum)?\s*$|^` +
+	byteRatePattern  = bitRatePattern
+	percentPattern   = `^` + percentValuePattern + `$|` + zeroPattern
+	cpuAmountPattern = `^` + numberPattern + `(%|percent|pct|m|(m|v|milli)?(cpu|core)s?)\s*$`
+	ratioPattern     = `^` + numberPattern + `(x|×|\*|times)\s*$`
+	ratePattern      = `^` + percentValuePattern + `of\s+(the\s+)?max(imum)?\s*$|^` +
 		numberPattern + `\D*(ops|(/|per|p)\s*` + timeUnitPattern + `)\s*$`
 	countPattern = `^` + numberPattern + `(k|m)?\s*$`
 	// anyUnitPattern matches a number with any unit. The new limit of a fault has this form, because its unit depends
 	// on the fault.
-	limitPattern    = `^` + numberPattern + `\D*$`
-	cpusPattern     = `^[0-9]+(-[0-9]+)?(, ?[0-9]+(-[0-9]+)?)*$`
-	distPattern     = `^(uniform|sequential|zipf(ian)?(\s` + numberPattern + `)?|hot(spot)?(\s` + sharePattern + `)?)$`
-	repeatsPattern  = `^\s*[0-9]+\s*((to|-|–|\.\.)\s*[0-9]+\s*)?$`
-	variablePattern = `\$\{`
+	anyUnitPattern         = `^` + numberPattern + `\D*$`
+	cpuListPattern         = `^[0-9]+(-[0-9]+)?(, ?[0-9]+(-[0-9]+)?)*$`
+	keyDistributionPattern = `^(uniform|sequential|zipf(ian)?(\s` + numberPattern + `)?|hot(spot)?(\s` + percentValuePattern + `)?)$`
+	repeatsPattern         = `^\s*[0-9]+\s*((to|-|–|\.\.)\s*[0-9]+\s*)?$`
+	variablePattern        = `\$\{`
 )
 
 // sharedPatternNames maps each regular expression that many fields use to its key in the JSON schema's $defs.
-var patternNames = map[string]string{
-	durationPattern: "duration", spreadPattern: "spread", sizePattern: "size", bitRatePattern: "bandwidth",
+var sharedPatternNames = map[string]string{
+	durationPattern: "duration", delayWithJitterPattern: "spread", sizePattern: "size", bitRatePattern: "bandwidth",
 	percentPattern: "percent", countPattern: "count", variablePattern: "variable",
 }
 
@@ -59,21 +59,21 @@ var patternNames = map[string]string{
 func Schema() ([]byte, error) {
 	whole := scenarioSpec(new(Scenario))
 	sweep := sweepSpec(new(Sweep))
-	needsVary := object{}
+	needsVary := jsonObject{}
 	for _, f := range sweep.fields {
 		f.spec.doc = "sweep: " + f.spec.doc
 		whole.fields = append(whole.fields, field{f.name, false, f.spec})
-		needsVary[f.name] = object{"anyOf": []any{requires("vary"), requires("extends")}}
+		needsVary[f.name] = jsonObject{"anyOf": []any{requiredFieldSchema("vary"), requiredFieldSchema("extends")}}
 	}
 	s := schemaOf(whole, true)
 	s["type"] = "object"
-	s["if"], s["else"] = requires("extends"), object{"required": s["required"]}
+	s["if"], s["else"] = requiredFieldSchema("extends"), jsonObject{"required": s["required"]}
 	delete(s, "required")
 	s["dependentSchemas"] = needsVary
-	s["patternProperties"] = object{"^x-": object{"description": "ignored: a place to define YAML anchors"}}
-	defs := object{}
-	for pattern, name := range patternNames {
-		defs[name] = object{"type": "string", "pattern": caseInsensitive(pattern)}
+	s["patternProperties"] = jsonObject{"^x-": jsonObject{"description": "ignored: a place to define YAML anchors"}}
+	defs := jsonObject{}
+	for pattern, name := range sharedPatternNames {
+		defs[name] = jsonObject{"type": "string", "pattern": makeCaseInsensitive(pattern)}
 	}
 	s["$defs"] = defs
 	s["$schema"] = "https://json-schema.org/draft/2020-12/schema"
@@ -87,40 +87,40 @@ func Schema() ([]byte, error) {
 }
 
 // A jsonObject is a JSON object, such as a schema or a part of one.
-type object = map[string]any
+type jsonObject = map[string]any
 
 // requiredFieldSchema returns the schema of an object that must have the named field.
-func requires(name string) object { return object{"required": []string{name}} }
+func requiredFieldSchema(name string) jsonObject { return jsonObject{"required": []string{name}} }
 
 // schemaOf returns the JSON schema for the values that s describes. inheritable is true if a file can inherit the value
 // through extends. Such a value may be null, which removes the inherited value.
-func schemaOf(s *spec, inherited bool) object {
+func schemaOf(s *spec, inheritable bool) jsonObject {
 	var forms []any
 	if s.schemaAcceptsAny {
-		return object{"description": s.doc}
+		return jsonObject{"description": s.doc}
 	}
-	if s.leaf != nil {
-		forms = s.leaf.schemaForms()
+	if s.scalar != nil {
+		forms = s.scalar.schemaAlternatives()
 	}
 	if len(s.fields) > 0 {
-		forms = append(forms, s.mappingSchema(inherited))
+		forms = append(forms, s.mappingSchema(inheritable))
 	}
-	if s.valueForKey != nil {
-		forms = append(forms, object{"type": "object", "additionalProperties": schemaOf(s.valueForKey(""), inherited)})
+	if s.specForKey != nil {
+		forms = append(forms, jsonObject{"type": "object", "additionalProperties": schemaOf(s.specForKey(""), inheritable)})
 	}
-	for _, other := range s.otherForms {
+	for _, other := range s.extraSchemaForms {
 		forms = append(forms, schemaOf(other, false))
 	}
-	if s.item != nil {
-		forms = append(forms, object{"type": "array", "items": schemaOf(s.item(0), false), "maxItems": s.maxItems})
+	if s.itemSpec != nil {
+		forms = append(forms, jsonObject{"type": "array", "items": schemaOf(s.itemSpec(0), false), "maxItems": s.maxItems})
 	}
-	out := forms[0].(object)
+	out := forms[0].(jsonObject)
 	switch {
-	case len(forms) > 1 && inherited:
-		out = object{"anyOf": append(forms, object{"type": "null"})}
+	case len(forms) > 1 && inheritable:
+		out = jsonObject{"anyOf": append(forms, jsonObject{"type": "null"})}
 	case len(forms) > 1:
-		out = object{"anyOf": forms}
-	case inherited:
+		out = jsonObject{"anyOf": forms}
+	case inheritable:
 		out["type"] = []any{out["type"], "null"}
 	}
 	out["description"] = s.doc
@@ -129,18 +129,18 @@ func schemaOf(s *spec, inherited bool) object {
 
 // mappingSchema returns the JSON schema of a mapping with the fields of s. inheritable has the same meaning as for
 // [schemaOf].
-func (s *spec) mappingSchema(inherited bool) object {
-	properties := object{}
-	patterns := object{}
+func (s *spec) mappingSchema(inheritable bool) jsonObject {
+	properties := jsonObject{}
+	patterns := jsonObject{}
 	required := []string{}
-	out := object{"type": "object", "properties": properties, "additionalProperties": false}
+	out := jsonObject{"type": "object", "properties": properties, "additionalProperties": false}
 	for _, f := range s.fields {
-		properties[f.name] = schemaOf(f.spec, inherited)
+		properties[f.name] = schemaOf(f.spec, inheritable)
 		if s.ignoreCase {
-			patterns[caseInsensitive("^"+f.name+"$")] = properties[f.name]
+			patterns[makeCaseInsensitive("^"+f.name+"$")] = properties[f.name]
 		}
-		if f.spec.optionalWith != "" {
-			out["anyOf"] = []any{requires(f.name), requires(f.spec.optionalWith)}
+		if f.spec.optionalWithField != "" {
+			out["anyOf"] = []any{requiredFieldSchema(f.name), requiredFieldSchema(f.spec.optionalWithField)}
 		} else if f.required {
 			required = append(required, f.name)
 		}
@@ -151,10 +151,10 @@ func (s *spec) mappingSchema(inherited bool) object {
 	if len(required) > 0 {
 		out["required"] = required
 	}
-	if either := slices.Concat(s.oneOf, s.validatedOneOf); len(either) > 0 {
+	if either := slices.Concat(s.oneOf, s.oneOfCheckedByValidation); len(either) > 0 {
 		var one []any
 		for _, name := range either {
-			one = append(one, requires(name))
+			one = append(one, requiredFieldSchema(name))
 		}
 		out["oneOf"] = one
 	}
@@ -162,34 +162,34 @@ func (s *spec) mappingSchema(inherited bool) object {
 }
 
 // schemaAlternatives returns one JSON schema for each way in which the scalar may be written.
-func (l *leaf) schemaForms() (out []any) {
+func (l *scalarSpec) schemaAlternatives() (out []any) {
 	switch {
 	case len(l.enum) > 0:
-		out = l.enumForms()
+		out = l.enumSchemaAlternatives()
 	case l.isNumber:
-		number := object{"type": "number", "minimum": l.minValue, "maximum": l.maxValue}
+		number := jsonObject{"type": "number", "minimum": l.minValue, "maximum": l.maxValue}
 		if v, err := strconv.ParseInt(l.example, 10, 64); err == nil {
 			number["examples"] = []int64{v}
 		}
 		out = []any{number, patternSchema(cmp.Or(l.pattern, countPattern), l.example)}
 	case l.pattern == "":
-		out = []any{object{"type": []string{"string", "number", "boolean"}, "examples": []string{l.example}}}
+		out = []any{jsonObject{"type": []string{"string", "number", "boolean"}, "examples": []string{l.example}}}
 	default:
 		out = []any{patternSchema(l.pattern, l.example)}
-		if strings.HasSuffix(l.pattern, zeroPattern) || l.pattern == spreadPattern {
-			out = append(out, object{"type": "number", "minimum": 0, "maximum": 0})
+		if strings.HasSuffix(l.pattern, zeroPattern) || l.pattern == delayWithJitterPattern {
+			out = append(out, jsonObject{"type": "number", "minimum": 0, "maximum": 0})
 		}
 	}
 	if l.separators != nil {
-		out = append(out, object{"type": "array", "minItems": 1})
+		out = append(out, jsonObject{"type": "array", "minItems": 1})
 	}
-	return append(out, object{"$ref": "#/$defs/variable"})
+	return append(out, jsonObject{"$ref": "#/$defs/variable"})
 }
 
 // enumSchemaAlternatives returns the JSON schemas of an enumeration. One schema lists the allowed values, for
 // completion in an editor, and the other schemas accept alternative spellings of these values.
-func (l *leaf) enumForms() []any {
-	out := []any{object{"type": "string", "enum": l.enum}}
+func (l *scalarSpec) enumSchemaAlternatives() []any {
+	out := []any{jsonObject{"type": "string", "enum": l.enum}}
 	if l.isBool {
 		out = nil
 	}
@@ -200,22 +200,22 @@ func (l *leaf) enumForms() []any {
 		}
 	}
 	if len(spellings) > len(l.enum) {
-		out = append(out, object{"type": "boolean"})
+		out = append(out, jsonObject{"type": "boolean"})
 	}
-	return append(out, object{"type": "string", "pattern": caseInsensitive("^(" + strings.Join(spellings, "|") + ")$")})
+	return append(out, jsonObject{"type": "string", "pattern": makeCaseInsensitive("^(" + strings.Join(spellings, "|") + ")$")})
 }
 
 // patternSchema returns the schema of a string that matches pattern.
-func patternSchema(pattern, example string) object {
-	if name, ok := patternNames[pattern]; ok {
-		return object{"$ref": "#/$defs/" + name, "examples": []string{example}}
+func patternSchema(pattern, example string) jsonObject {
+	if name, ok := sharedPatternNames[pattern]; ok {
+		return jsonObject{"$ref": "#/$defs/" + name, "examples": []string{example}}
 	}
-	return object{"type": "string", "pattern": caseInsensitive(pattern), "examples": []string{example}}
+	return jsonObject{"type": "string", "pattern": makeCaseInsensitive(pattern), "examples": []string{example}}
 }
 
-// caseInsensitive makes the lower-case letters of a pattern match both cases, since JSON Schema has no flag for that. A
+// makeCaseInsensitive makes the lower-case letters of a pattern match both cases, since JSON Schema has no flag for that. A
 // character class with a range of letters must list both cases itself.
-func caseInsensitive(pattern string) string {
+func makeCaseInsensitive(pattern string) string {
 	var b strings.Builder
 	inClass := false
 	for i, r := range pattern {

@@ -13,20 +13,20 @@ import (
 )
 
 // decodedSchema returns the result of [Schema] as a decoded JSON object.
-func decodedSchema(t testing.TB) object {
+func decodedSchema(t testing.TB) jsonObject {
 	t.Helper()
 	b, err := Schema()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var s object
+	var s jsonObject
 	if err := json.Unmarshal(b, &s); err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-func TestSchemaAcceptsWhatTheParserAccepts(t *testing.T) {
+func TestJSONSchemaAcceptsAllBuiltInScenarios(t *testing.T) {
 	s := decodedSchema(t)
 	sources := map[string]string{"small": smallScenario, "styled": strings.Replace(mixedStyleScenario, "  keys:\n", "  keys: {}\n", 1)}
 	for _, e := range slices.Concat(List(), ListBugs(), ListLessons()) {
@@ -46,7 +46,7 @@ func TestSchemaAcceptsWhatTheParserAccepts(t *testing.T) {
 
 // The test checks that the JSON schema rejects the invalidEdits that it can detect, such as unknown fields and missing
 // units. It need not reject errors that depend on the meaning of the values.
-func TestSchemaRejectsTypos(t *testing.T) {
+func TestJSONSchemaRejectsUnknownFieldsAndMalformedValues(t *testing.T) {
 	s := decodedSchema(t)
 	refused := 0
 	for _, m := range invalidEdits {
@@ -54,17 +54,17 @@ func TestSchemaRejectsTypos(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		form := strings.Contains(m.msg, "unknown field") || strings.Contains(m.msg, " has no unit") ||
+		detectable := strings.Contains(m.msg, "unknown field") || strings.Contains(m.msg, " has no unit") ||
 			strings.Contains(m.msg, "not one of") ||
 			(strings.Contains(m.msg, "has no ") && !strings.Contains(m.msg, "workload has no")) ||
 			strings.Contains(m.msg, "unknown unit") ||
 			(strings.Contains(m.msg, "is not in this version") && strings.Contains(m.new, "."))
 		// The JSON schema cannot express the rules for endpoints and for closed loads.
 		if strings.Contains(m.new, "endpoints") || strings.Contains(m.msg, "closed load") {
-			form = false
+			detectable = false
 		}
 		why := schemaViolation(s, s, n, "")
-		if form && why == "" {
+		if detectable && why == "" {
 			t.Errorf("%q for %q is accepted", m.new, m.old)
 		}
 		if why != "" {
@@ -78,22 +78,22 @@ func TestSchemaRejectsTypos(t *testing.T) {
 
 // schemaViolation returns why n is not valid against s, a subschema of root, or "" if n is valid. It implements only
 // the part of JSON Schema that Schema uses.
-func schemaViolation(root, s object, n *yamldoc.Node, path string) string {
-	valid := func(s any) bool { return schemaViolation(root, s.(object), n, path) == "" }
+func schemaViolation(root, s jsonObject, n *yamldoc.Node, path string) string {
+	valid := func(s any) bool { return schemaViolation(root, s.(jsonObject), n, path) == "" }
 	if ref, ok := s["$ref"].(string); ok {
-		s = root["$defs"].(object)[strings.TrimPrefix(ref, "#/$defs/")].(object)
+		s = root["$defs"].(jsonObject)[strings.TrimPrefix(ref, "#/$defs/")].(jsonObject)
 	}
 	if forms, ok := s["anyOf"].([]any); ok && !slices.ContainsFunc(forms, valid) {
-		return path + " has none of its forms; the first: " + schemaViolation(root, forms[0].(object), n, path)
+		return path + " has none of its forms; the first: " + schemaViolation(root, forms[0].(jsonObject), n, path)
 	}
 	if cond, ok := s["if"]; ok && !valid(cond) && !valid(s["else"]) {
 		return path + " lacks a field"
 	}
-	is, number := jsonType(n)
-	if types, _ := s["type"].([]any); s["type"] != nil && s["type"] != is && !slices.Contains(types, any(is)) {
-		return fmt.Sprintf("%s is %s, not %v", path, is, s["type"])
+	nodeType, number := jsonType(n)
+	if types, _ := s["type"].([]any); s["type"] != nil && s["type"] != nodeType && !slices.Contains(types, any(nodeType)) {
+		return fmt.Sprintf("%s is %s, not %v", path, nodeType, s["type"])
 	}
-	if least, ok := s["minimum"].(float64); ok && (number < least || number > s["maximum"].(float64)) {
+	if minimum, ok := s["minimum"].(float64); ok && (number < minimum || number > s["maximum"].(float64)) {
 		return path + " is out of range"
 	}
 	if p, ok := s["pattern"].(string); ok && !regexp.MustCompile(p).MatchString(n.Text) {
@@ -102,7 +102,7 @@ func schemaViolation(root, s object, n *yamldoc.Node, path string) string {
 	if words, ok := s["enum"].([]any); ok && !slices.Contains(words, any(n.Text)) {
 		return fmt.Sprintf("%s: %q is not one of %v", path, n.Text, words)
 	}
-	if items, ok := s["items"].(object); ok {
+	if items, ok := s["items"].(jsonObject); ok {
 		if float64(len(n.Items)) > s["maxItems"].(float64) {
 			return path + " is too long"
 		}
@@ -137,14 +137,14 @@ func jsonType(n *yamldoc.Node) (string, float64) {
 
 // fieldsViolation returns why the fields of the mapping n are not valid against s, a subschema of root, or "" if they
 // are valid.
-func fieldsViolation(root, s object, n *yamldoc.Node, path string) string {
-	properties, _ := s["properties"].(object)
-	patterns, _ := s["patternProperties"].(object)
-	dependent, _ := s["dependentSchemas"].(object)
+func fieldsViolation(root, s jsonObject, n *yamldoc.Node, path string) string {
+	properties, _ := s["properties"].(jsonObject)
+	patterns, _ := s["patternProperties"].(jsonObject)
+	dependent, _ := s["dependentSchemas"].(jsonObject)
 	for _, e := range n.Keys {
 		p, limited := s["additionalProperties"]
 		if !limited {
-			p = object{}
+			p = jsonObject{}
 		}
 		for pattern, matched := range patterns {
 			if regexp.MustCompile(pattern).MatchString(e.Key) {
@@ -154,10 +154,10 @@ func fieldsViolation(root, s object, n *yamldoc.Node, path string) string {
 		if named, ok := properties[e.Key]; ok {
 			p = named
 		}
-		if d, ok := dependent[e.Key].(object); p == false || (ok && schemaViolation(root, d, n, path) != "") {
+		if d, ok := dependent[e.Key].(jsonObject); p == false || (ok && schemaViolation(root, d, n, path) != "") {
 			return path + " may not have " + e.Key
 		}
-		if why := schemaViolation(root, p.(object), e.Value, joinPath(path, e.Key)); why != "" {
+		if why := schemaViolation(root, p.(jsonObject), e.Value, joinPath(path, e.Key)); why != "" {
 			return why
 		}
 	}
@@ -170,8 +170,8 @@ func fieldsViolation(root, s object, n *yamldoc.Node, path string) string {
 	return ""
 }
 
-// TestEveryFieldHasADescriptionAndAValidExample walks the specs of all scenario fields.
-func TestEveryFieldHasADescriptionAndAValidExample(t *testing.T) {
+// TestEveryScenarioFieldHasADescriptionAndAValidExample walks the specs of all scenario fields.
+func TestEveryScenarioFieldHasADescriptionAndAValidExample(t *testing.T) {
 	var walk func(s *spec, path string)
 	walk = func(s *spec, path string) {
 		if s.doc == "" {
@@ -183,15 +183,15 @@ func TestEveryFieldHasADescriptionAndAValidExample(t *testing.T) {
 		for _, f := range s.fields {
 			walk(f.spec, joinPath(path, f.name))
 		}
-		if s.item != nil {
-			walk(s.item(0), path+"[]")
+		if s.itemSpec != nil {
+			walk(s.itemSpec(0), path+"[]")
 		}
-		if s.leaf != nil && len(s.leaf.enum) == 0 && path != "extends" {
-			if err := s.leaf.parse(s.leaf.example); err != nil {
-				t.Errorf("%s: the example %q is refused: %s", path, s.leaf.example, err)
+		if s.scalar != nil && len(s.scalar.enum) == 0 && path != "extends" {
+			if err := s.scalar.parse(s.scalar.example); err != nil {
+				t.Errorf("%s: the example %q is refused: %s", path, s.scalar.example, err)
 			}
-			if p := s.leaf.pattern; p != "" && !regexp.MustCompile(caseInsensitive(p)).MatchString(s.leaf.example) {
-				t.Errorf("%s: the example %q does not match the schema's %s", path, s.leaf.example, p)
+			if p := s.scalar.pattern; p != "" && !regexp.MustCompile(makeCaseInsensitive(p)).MatchString(s.scalar.example) {
+				t.Errorf("%s: the example %q does not match the schema's %s", path, s.scalar.example, p)
 			}
 		}
 	}

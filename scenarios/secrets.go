@@ -16,7 +16,7 @@ import (
 // forEachSecretCandidate calls visit for every scalar at or below n. It passes the scalar's path, and the context that
 // package secret needs to decide whether the scalar holds a secret. name is the mapping key of n. If n is a list item,
 // before holds the text of the preceding items.
-func eachField(n *yamldoc.Node, path, name string, before []string, visit func(*yamldoc.Node, string, secret.Field)) {
+func forEachSecretCandidate(n *yamldoc.Node, path, name string, before []string, visit func(*yamldoc.Node, string, secret.Field)) {
 	if n.Kind == yamldoc.Scalar {
 		if !isProgramInput(path) {
 			// Hide the name of one of brownout's own fields, such as "key", because it does not indicate a secret.
@@ -28,11 +28,11 @@ func eachField(n *yamldoc.Node, path, name string, before []string, visit func(*
 	var earlier []string
 	for _, item := range n.Items {
 		text := item.Text // save the text, because visit may change it
-		eachField(item, path, name, earlier, visit)
+		forEachSecretCandidate(item, path, name, earlier, visit)
 		earlier = append(earlier, text)
 	}
 	for _, e := range n.Keys {
-		eachField(e.Value, joinPath(path, e.Key), e.Key, nil, visit)
+		forEachSecretCandidate(e.Value, joinPath(path, e.Key), e.Key, nil, visit)
 	}
 }
 
@@ -47,7 +47,7 @@ func isProgramInput(path string) bool {
 func (doc *document) findSecrets() *secret.Set {
 	s := doc.sweepSecrets.Clone()
 	if e := doc.root.Entry("secrets"); e != nil {
-		eachScalar(e.Value, "", func(n *yamldoc.Node, _ string) {
+		forEachScalar(e.Value, "", func(n *yamldoc.Node, _ string) {
 			secret.Mark(n.Text)
 			s.Add(n.Text, os.Getenv(n.Text))
 		})
@@ -60,7 +60,7 @@ func (doc *document) findSecrets() *secret.Set {
 			s.Learn(secret.Field{Name: v.Name, Text: v.Value})
 		}
 	})
-	eachField(doc.root, "", "", nil, func(_ *yamldoc.Node, path string, f secret.Field) {
+	forEachSecretCandidate(doc.root, "", "", nil, func(_ *yamldoc.Node, path string, f secret.Field) {
 		if isProgramInput(path) {
 			s.Learn(f)
 			return
@@ -101,9 +101,9 @@ func secretReference(s secret.Span) string { return yamldoc.SecretPrefix + s.Nam
 // treeForStorage returns a copy of the YAML tree n, which is at path, in the form that is stored in a file. Each secret
 // is replaced by a reference to a variable, and each literal ${ is escaped. masked reports whether the tree had a
 // secret.
-func storedTree(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc.Node, masked bool) {
+func treeForStorage(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc.Node, masked bool) {
 	out = n.Clone()
-	eachField(out, path, path, nil, func(n *yamldoc.Node, path string, f secret.Field) {
+	forEachSecretCandidate(out, path, path, nil, func(n *yamldoc.Node, path string, f secret.Field) {
 		found := secrets.Find(f, isProgramInput(path) || path == "description")
 		if path == "secrets" {
 			found = nil
@@ -123,7 +123,7 @@ func storedTree(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc
 		}
 		masked = masked || spans != nil
 		literal := "${"
-		if strings.Contains(n.Text, literal) && keepsReferences(path, n.Text) {
+		if strings.Contains(n.Text, literal) && isExemptFromExpansion(path, n.Text) {
 			literal = yamldoc.SecretPrefix
 		}
 		spans = append(spans, secret.Occurrences("$"+literal, n.Text, literal)...)
@@ -152,7 +152,7 @@ func registerSecrets(p *plan.Plan, names []string) {
 	s.Register()
 }
 
-var quotedText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"[^"]*"`) })
+var quotedTextRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"[^"]*"`) })
 
 // namesNeededForVerdict returns the names that link a stored plan to the recorded history and telemetry when the run's
 // verdict is computed, such as the names of nodes and operations. Masking such a name would change the verdict, and
@@ -179,7 +179,7 @@ func namesNeededForVerdict(p *plan.Plan) []string {
 	}
 	for _, e := range p.Expect {
 		// Omit the quoted values of metric labels in the expectation, because they may be real secrets.
-		names = append(names, quotedText().ReplaceAllString(e.Text, ""))
+		names = append(names, quotedTextRegexp().ReplaceAllString(e.Text, ""))
 	}
 	return names
 }

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestMaskingKeepsNamesNeededForTheVerdict(t *testing.T) {
+func TestSecretMaskingKeepsARequestNameThatEqualsAPassword(t *testing.T) {
 	const text = `version: 1
 name: shop
 target: {kind: exec, port: 80, command: serve, env: {DB_PASSWORD: baskets, API_TOKEN: invoicing}}

@@ -31,7 +31,7 @@ func writeTempScenario(t *testing.T, text string) string {
 	return file
 }
 
-func TestStoredSourceReadsSecretsFromTheEnvironment(t *testing.T) {
+func TestStoredScenarioReplacesSecretsWithEnvironmentVariables(t *testing.T) {
 	for name, tt := range map[string]struct{ more, keeps string }{
 		"literals":     {"# my comment\n", "# my comment"},
 		"variables":    {`checks: [{command: "true", env: {API_TOKEN: "${JOB}"}}]`, `"${JOB}"`},
@@ -44,7 +44,7 @@ func TestStoredSourceReadsSecretsFromTheEnvironment(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p, err := resolve(first, 0, "test", noOps)
+			p, err := resolve(first, 0, "test", describeNoOps)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -69,7 +69,7 @@ func TestStoredSourceReadsSecretsFromTheEnvironment(t *testing.T) {
 	}
 }
 
-func TestErrorsDoNotLeakSecrets(t *testing.T) {
+func TestErrorMessagesDoNotLeakSecrets(t *testing.T) {
 	for text, set := range map[string][]string{
 		"target: {env: {TOKEN: made-up-6}": nil,
 		scenarioWithSecrets:                {"target.evn.TOKEN=made-up-7"},

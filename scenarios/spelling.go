@@ -22,7 +22,7 @@ var boolSpellings = [2][]string{{"true", "yes", "on"}, {"false", "no", "off"}}
 
 // matchEnum returns the element of allowed that text matches. It ignores letter case and treats all spellings of a
 // boolean, such as true and yes, as equal.
-func matchEnum(text string, words []string) (string, bool) {
+func matchEnum(text string, allowed []string) (string, bool) {
 	spellings := []string{strings.ToLower(strings.TrimSpace(text))}
 	for _, same := range boolSpellings {
 		if slices.Contains(same, spellings[0]) {
@@ -30,8 +30,8 @@ func matchEnum(text string, words []string) (string, bool) {
 		}
 	}
 	for _, s := range spellings {
-		if i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, s) }); i >= 0 {
-			return words[i], true
+		if i := slices.IndexFunc(allowed, func(w string) bool { return strings.EqualFold(w, s) }); i >= 0 {
+			return allowed[i], true
 		}
 	}
 	return "", false
@@ -39,7 +39,7 @@ func matchEnum(text string, words []string) (string, bool) {
 
 // selectorTokenRegexp matches either "of key NAME" or any single character of a node selector. NAME is the only
 // case-sensitive part of a selector.
-var keyInSelector = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?is)(\sof\s+key\s)([^,|]*)|.`) })
+var selectorTokenRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?is)(\sof\s+key\s)([^,|]*)|.`) })
 
 // normalizeSelector converts a node selector to lower case, except for the names of keys, and removes the brackets of a
 // list.
@@ -49,7 +49,7 @@ func normalizeSelector(text string) string {
 		text = strings.TrimSuffix(inner, "]")
 	}
 	var b strings.Builder
-	for _, m := range keyInSelector().FindAllStringSubmatch(text, -1) {
+	for _, m := range selectorTokenRegexp().FindAllStringSubmatch(text, -1) {
 		b.WriteString(strings.ToLower(cmp.Or(m[1], m[0])) + m[2])
 	}
 	return b.String()
@@ -59,8 +59,8 @@ func normalizeSelector(text string) string {
 // list are joined by commas. If lists may be nested, separators holds the separator of each outer level.
 func selectorSpec(doc, example string, v *string, separators ...string) *spec {
 	sp := textSpec(doc, example, v)
-	sp.leaf.normalize = normalizeSelector
-	sp.leaf.separators = append(separators, ",")
+	sp.scalar.normalize = normalizeSelector
+	sp.scalar.separators = append(separators, ",")
 	return sp
 }
 
@@ -139,7 +139,7 @@ func lowerCaseMixKeys(root *yamldoc.Node) {
 
 // asciiLookalikes maps the Unicode characters that word processors and web pages put in place of ASCII characters to
 // their name and their ASCII replacement.
-var lookalikes = map[rune]struct{ name, instead string }{
+var asciiLookalikes = map[rune]struct{ name, replacement string }{
 	'\u00a0': {"a no-break space", "a plain space"}, '\u202f': {"a narrow no-break space", "a plain space"},
 	'\u2018': {"a curly quote", "'"}, '\u2019': {"a curly quote", "'"},
 	'\u201c': {"a curly quote", `"`}, '\u201d': {"a curly quote", `"`}, '\u201e': {"a curly quote", `"`},
@@ -153,10 +153,10 @@ var lookalikes = map[rune]struct{ name, instead string }{
 func findLookalike(line string) (col int, hint string) {
 	line, _, _ = strings.Cut(" "+line, " #")
 	for col, r := range []rune(line) {
-		like, ok := lookalikes[r]
+		like, ok := asciiLookalikes[r]
 		switch {
 		case ok:
-			return col, fmt.Sprintf("column %d has %s (%U); replace it with %s", col, like.name, r, like.instead)
+			return col, fmt.Sprintf("column %d has %s (%U); replace it with %s", col, like.name, r, like.replacement)
 		case r != ' ' && unicode.Is(unicode.Zs, r):
 			return col, fmt.Sprintf("column %d has a Unicode space (%U); replace it with a plain space", col, r)
 		case unicode.Is(unicode.Cf, r):

@@ -12,15 +12,15 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// smallWithField returns smallScenario with the field at path set to value. The path "fault" replaces the scenario's
+// smallScenarioWithField returns smallScenario with the field at path set to value. The path "fault" replaces the scenario's
 // fault.
-func smallWithField(t *testing.T, path, value string) string {
+func smallScenarioWithField(t *testing.T, path, value string) string {
 	t.Helper()
 	if path == "fault" {
 		return strings.Replace(smallScenario, "disk.delay: {on: leader, op: fsync, add: 20ms}", value, 1)
 	}
 	doc, _ := openDocument([]byte(smallScenario), "x.yaml")
-	at, err := doc.findSite(path)
+	at, err := doc.findOverrideSite(path)
 	if err == nil {
 		err = doc.setInText(at, value)
 	}
@@ -32,7 +32,7 @@ func smallWithField(t *testing.T, path, value string) string {
 
 // The test checks that each alternative spelling of a value parses to the same scenario as the standard spelling, and
 // that the JSON schema accepts it.
-func TestAlternativeSpellings(t *testing.T) {
+func TestAlternativeSpellingsOfAValueParseToTheSameScenario(t *testing.T) {
 	s := decodedSchema(t)
 	for _, tt := range [][3]string{
 		{"timeline.baseline", "1min", "1m"},
@@ -82,9 +82,9 @@ func TestAlternativeSpellings(t *testing.T) {
 		{"fault", "disk.rate: {on: n1, limit: 80Mbit/s}", "disk.rate: {on: n1, limit: 10MB/s}"},
 		{"timeline.faults[0].profile", "{trace: [0 10 %, 1 sec 100%]}", `{trace: "0s 10%, 1s 100%"}`},
 	} {
-		src := smallWithField(t, tt[0], tt[1])
+		src := smallScenarioWithField(t, tt[0], tt[1])
 		got, err := Parse([]byte(src), "x.yaml")
-		want, wantErr := Parse([]byte(smallWithField(t, tt[0], tt[2])), "x.yaml")
+		want, wantErr := Parse([]byte(smallScenarioWithField(t, tt[0], tt[2])), "x.yaml")
 		if err != nil || wantErr != nil {
 			t.Errorf("%s: %v, %v", tt[1], err, wantErr)
 			continue
@@ -99,7 +99,7 @@ func TestAlternativeSpellings(t *testing.T) {
 	}
 }
 
-func TestHintsSuggestTheIntendedValue(t *testing.T) {
+func TestErrorHintsSuggestTheIntendedValue(t *testing.T) {
 	for _, tt := range [][3]string{
 		{"timeline.baseline", "4", "write 4s"},
 		{"timeline.faults[0].for", "4", "write 4s"},
@@ -123,7 +123,7 @@ func TestHintsSuggestTheIntendedValue(t *testing.T) {
 		{"expect[1]", "diagnosis is disk@leeder", `did you mean "leader"?`},
 		{"expect[1]", "p101 < 5ms", "at most p100"},
 	} {
-		_, err := Parse([]byte(smallWithField(t, tt[0], tt[1])), "x.yaml")
+		_, err := Parse([]byte(smallScenarioWithField(t, tt[0], tt[1])), "x.yaml")
 		e, ok := errors.AsType[*Error](err)
 		if !ok || (!strings.HasSuffix(e.Msg, tt[2]) && !strings.Contains(e.Hint, tt[2])) {
 			t.Errorf("%s: %v\nwant %s", tt[1], err, tt[2])
@@ -131,7 +131,7 @@ func TestHintsSuggestTheIntendedValue(t *testing.T) {
 	}
 }
 
-func TestHintIdentifiesNoBreakSpaceAfterAnyColon(t *testing.T) {
+func TestErrorHintIdentifiesANoBreakSpaceAfterAColon(t *testing.T) {
 	for i := range len(smallScenario) - 1 {
 		if smallScenario[i:i+2] != ": " {
 			continue
@@ -149,12 +149,12 @@ func TestHintIdentifiesNoBreakSpaceAfterAnyColon(t *testing.T) {
 	}
 }
 
-func TestAlternativeSpellingsOnTheCommandLine(t *testing.T) {
+func TestCommandLineAcceptsAlternativeSpellingsOfValues(t *testing.T) {
 	f, err := ParseFault("CPU.Quota", []string{"on=[N1,n2]", "percent=250m", "for=1min"}, 3, 1, false)
 	if err != nil || f.On != "n1,n2" || f.Params.Float("percent") != 25 || f.End != time.Minute {
 		t.Errorf("ParseFault = %+v, %v", f, err)
 	}
-	src := smallWithField(t, "workload.mix", "{GET: 10%, PUT: 90%}")
+	src := smallScenarioWithField(t, "workload.mix", "{GET: 10%, PUT: 90%}")
 	s, _, err := parse([]byte(src), "x.yaml",
 		[]string{"workload.mix.get=30%", "workload.mix.PUT=70%", "timeline.faults[0].disk.delay.on=[n1, n2]"})
 	if err != nil || s.Workload.Mix[0].P != 0.3 || s.Timeline.Faults[0].On != "n1,n2" {
@@ -162,8 +162,8 @@ func TestAlternativeSpellingsOnTheCommandLine(t *testing.T) {
 	}
 }
 
-func TestLimitRaiseUsesTheUnitsOfItsFault(t *testing.T) {
-	src := strings.Replace(smallWithField(t, "fault", "cpu.quota: {on: n1, percent: 100m}"), "  recovery:",
+func TestRaisedCPULimitAcceptsTheSameUnitsAsTheQuotaFault(t *testing.T) {
+	src := strings.Replace(smallScenarioWithField(t, "fault", "cpu.quota: {on: n1, percent: 100m}"), "  recovery:",
 		"  fixes: [{at: 1s, limit.raise: {fault: F1, to: 2 CPUs}}]\n  recovery:", 1)
 	s, err := Parse([]byte(src), "x.yaml")
 	if err != nil {

@@ -49,10 +49,10 @@ type Sweep struct {
 	file *document // the whole sweep file
 	base *document // the scenario without the sweep's own fields; it keeps the file's line numbers
 	// varyNode is the value of the file's vary field, which lists the varying fields and their values.
-	vary *yamldoc.Node
+	varyNode *yamldoc.Node
 
-	secrets  *secret.Set
-	unmasked map[string]string // maps each value in which secrets are masked to its real value
+	secrets        *secret.Set
+	unmaskedValues map[string]string // maps each value in which secrets are masked to its real value
 }
 
 // A Factor is a field of the scenario that varies in a sweep. Path is the field's path, and Levels lists the values
@@ -61,7 +61,7 @@ type Factor struct {
 	Path   string
 	Levels []string
 
-	at    yamldoc.Position
+	pos   yamldoc.Position
 	nodes []*yamldoc.Node // the YAML node of each element of Levels
 }
 
@@ -96,9 +96,9 @@ func (r Repeats) String() string {
 
 const (
 	// maxSweepRepeats is the upper limit for a sweep's repeats and retries.
-	maxRepeats = 1000
+	maxSweepRepeats = 1000
 	// maxFactorValues is the maximum length of a list in a sweep's vary field.
-	maxLevels = 1000
+	maxFactorValues = 1000
 )
 
 // MaxSettings is the maximum number of settings in a sweep. A setting is a combination of one value for each varying
@@ -165,15 +165,15 @@ func newSweep(file *document, src []byte, set []string, maxValidated int) (*Swee
 	maskedSet := maskOverrides(set)
 	// If the whole file is one YAML flow mapping, the sweep's fields cannot be removed from the text line by line. Only
 	// the tree is changed then.
-	file.treeDiffers = file.treeDiffers || file.root.Flow
+	file.treeDiffersFromText = file.treeDiffersFromText || file.root.Flow
 	s := &Sweep{
-		File: file.name, Repeats: Repeats{defaultMinRepeats, defaultMaxRepeats}, Retries: defaultRetries, file: file,
-		secrets: file.findSecrets(), unmasked: map[string]string{},
+		File: file.name, Repeats: Repeats{defaultMinRepeats, defaultMaxRepeats}, Retries: defaultSweepRetries, file: file,
+		secrets: file.findSecrets(), unmaskedValues: map[string]string{},
 	}
-	if _, masked := storedTree(file.root, "", s.secrets); masked {
+	if _, masked := treeForStorage(file.root, "", s.secrets); masked {
 		// The stored source will be generated from the tree, so take the values from the tree too. The original and the
 		// stored sweep must spell each value in the same way.
-		file.treeDiffers = true
+		file.treeDiffersFromText = true
 	}
 	if errs := s.decode(); len(errs) > 0 {
 		return nil, errs
@@ -198,7 +198,7 @@ func (s *Sweep) decode() Errors {
 	sweepKeys := &yamldoc.Node{Kind: yamldoc.Mapping, At: root.At}
 	d := &decoder{spans: map[string]sourceSpan{}}
 	sweepKeys.Keys = slices.DeleteFunc(slices.Clone(root.Keys),
-		func(e yamldoc.Entry) bool { return sp.field(e.Key) == nil })
+		func(e yamldoc.Entry) bool { return sp.findField(e.Key) == nil })
 	s.base = s.file.withoutFields(sweepKeys)
 	d.decode(sweepKeys, sp, "")
 	for i, e := range d.errs {
@@ -210,7 +210,7 @@ func (s *Sweep) decode() Errors {
 	if s.base == nil {
 		return Errors{s.errorAt(root, "the file has sweep fields but no scenario", "add extends: FILE")}
 	}
-	return s.readVary()
+	return s.readFactors()
 }
 
 // withoutFields returns a copy of the document without the top-level fields that sweepKeys has, or nil if no field
@@ -224,7 +224,7 @@ func (doc *document) withoutFields(sweepKeys *yamldoc.Node) *document {
 		return nil
 	}
 	out.hasExternalInput = true
-	if doc.treeDiffers { // the text does not match the tree, so there are no lines to remove
+	if doc.treeDiffersFromText { // the text does not match the tree, so there are no lines to remove
 		return out
 	}
 	lines := doc.lines()
@@ -253,23 +253,23 @@ func sweepSpec(s *Sweep) *spec {
 	return &spec{doc: "a sweep: a scenario with fields that vary", fields: []field{
 		{"vary", true, &spec{
 			doc:          "field paths, each with a list of values; or a list of explicit settings",
-			beforeDecode: func(n *yamldoc.Node) { s.vary = n },
-			valueForKey:  func(string) *spec { return value }, item: func(int) *spec { return value },
-			maxItems: maxLevels,
+			beforeDecode: func(n *yamldoc.Node) { s.varyNode = n },
+			specForKey:   func(string) *spec { return value }, itemSpec: func(int) *spec { return value },
+			maxItems: maxFactorValues,
 		}},
 		{"until", false, expression("metric and the confidence interval at which to stop repeating", "p50(put) ±5%",
 			&s.Until)},
-		{"repeats", false, &spec{doc: "runs per setting: a number or a range (default 3 to 10)", leaf: &leaf{
-			example: "3 to 10", isNumber: true, minValue: 1, maxValue: maxRepeats, pattern: repeatsPattern,
+		{"repeats", false, &spec{doc: "runs per setting: a number or a range (default 3 to 10)", scalar: &scalarSpec{
+			example: "3 to 10", isNumber: true, minValue: 1, maxValue: maxSweepRepeats, pattern: repeatsPattern,
 			set: func(t string) (err error) {
 				s.Repeats, err = parseRepeats(t)
 				return err
 			},
 		}}},
 		{"retries", false, intSpec("retries of an inconclusive run (default 2)", "2",
-			"%d retries", 0, maxRepeats, func(v int) { s.Retries = v })},
+			"%d retries", 0, maxSweepRepeats, func(v int) { s.Retries = v })},
 		{"limits", false, &spec{doc: "thresholds in the syntax of expect; the sweep reports the intensity " +
-			"that crosses each", maxItems: maxExpectations, item: func(int) *spec {
+			"that crosses each", maxItems: maxExpectations, itemSpec: func(int) *spec {
 			s.Limits = append(s.Limits, Words{})
 			return expression("an expectation", "throughput < 90% of baseline", &s.Limits[len(s.Limits)-1])
 		}}},
@@ -284,10 +284,10 @@ func sweepSpec(s *Sweep) *spec {
 
 // acceptAnyValue makes sp accept any YAML value, and returns sp. readFactors validates such values later.
 func acceptAnyValue(sp *spec) *spec {
-	sp.leaf = &leaf{example: "[1ms, 10ms]", set: func(string) error { return nil }}
-	sp.valueForKey = func(string) *spec { return sp }
-	sp.item = func(int) *spec { return sp }
-	sp.maxItems = maxLevels
+	sp.scalar = &scalarSpec{example: "[1ms, 10ms]", set: func(string) error { return nil }}
+	sp.specForKey = func(string) *spec { return sp }
+	sp.itemSpec = func(int) *spec { return sp }
+	sp.maxItems = maxFactorValues
 	return sp
 }
 
@@ -304,24 +304,24 @@ func parseRepeats(t string) (r Repeats, err error) {
 	if e1 != nil || e2 != nil {
 		return r, fmt.Errorf("%q is not a number of runs, such as 5 or 3 to 10", t)
 	}
-	if r.Least < 1 || r.Most < r.Least || r.Most > maxRepeats {
-		return r, fmt.Errorf("%s runs is out of range (1 to %d, the smaller number first)", t, maxRepeats)
+	if r.Least < 1 || r.Most < r.Least || r.Most > maxSweepRepeats {
+		return r, fmt.Errorf("%s runs is out of range (1 to %d, the smaller number first)", t, maxSweepRepeats)
 	}
 	return r, nil
 }
 
 // readFactors fills s.Factors and s.Listed from the sweep's vary field. That field is either a mapping from each
 // varying field to a list of values, or a list of explicit combinations of values.
-func (s *Sweep) readVary() (errs Errors) {
+func (s *Sweep) readFactors() (errs Errors) {
 	factor := func(e yamldoc.Entry) *Factor {
 		i := slices.IndexFunc(s.Factors, func(f Factor) bool { return f.Path == e.Key })
 		if i < 0 {
-			s.Factors, i = append(s.Factors, Factor{Path: e.Key, at: e.At}), len(s.Factors)
+			s.Factors, i = append(s.Factors, Factor{Path: e.Key, pos: e.At}), len(s.Factors)
 		}
 		return &s.Factors[i]
 	}
-	if s.vary.Kind != yamldoc.List {
-		for _, e := range s.vary.Keys {
+	if s.varyNode.Kind != yamldoc.List {
+		for _, e := range s.varyNode.Keys {
 			f := factor(e)
 			switch {
 			case f.nodes != nil:
@@ -337,7 +337,7 @@ func (s *Sweep) readVary() (errs Errors) {
 			}
 		}
 	}
-	for _, row := range s.vary.Items {
+	for _, row := range s.varyNode.Items {
 		if row.Kind != yamldoc.Mapping {
 			return append(errs, s.errorAt(row, "expected a mapping of fields to values",
 				"for example {target.nodes: 3, workload.load.rate: 500/s}"))
@@ -346,7 +346,7 @@ func (s *Sweep) readVary() (errs Errors) {
 			factor(e).addLevel(s, e.Value)
 		}
 	}
-	for _, row := range s.vary.Items {
+	for _, row := range s.varyNode.Items {
 		setting := make([]string, len(s.Factors))
 		for i, f := range s.Factors {
 			if e := row.Entry(f.Path); e != nil {
@@ -365,7 +365,7 @@ func (s *Sweep) readVary() (errs Errors) {
 		s.Listed = append(s.Listed, setting)
 	}
 	if len(s.Factors) == 0 && len(errs) == 0 {
-		errs = append(errs, s.errorAt(s.vary, "vary names no field", "write PATH: [VALUE, VALUE]"))
+		errs = append(errs, s.errorAt(s.varyNode, "vary names no field", "write PATH: [VALUE, VALUE]"))
 	}
 	return errs
 }
@@ -384,12 +384,12 @@ func (f *Factor) addLevel(s *Sweep, n *yamldoc.Node) bool {
 // levelText returns the text that represents the YAML value n of the field at path in [Factor.Levels]. That text is
 // stored and displayed, so secrets in it are masked.
 func (s *Sweep) levelText(path string, n *yamldoc.Node) string {
-	stored, masked := storedTree(n, path, s.secrets)
+	stored, masked := treeForStorage(n, path, s.secrets)
 	if !masked || s.file.analysisOnly {
 		return s.overrideValue(path, n)
 	}
 	level := s.overrideValue(path, stored)
-	s.unmasked[level] = s.overrideValue(path, n)
+	s.unmaskedValues[level] = s.overrideValue(path, n)
 	return level
 }
 
@@ -397,14 +397,14 @@ func (s *Sweep) levelText(path string, n *yamldoc.Node) string {
 // that is ambiguous without the field: 500m can be a share of a CPU, a size or a duration.
 func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 	switch {
-	case n.Flow && n.End.Line == n.At.Line && !s.file.treeDiffers:
+	case n.Flow && n.End.Line == n.At.Line && !s.file.treeDiffersFromText:
 		return s.file.text[s.file.offset(n.At) : s.file.offset(n.End)+1]
 	case n.Kind == yamldoc.Mapping || n.Kind == yamldoc.List:
 		return n.Inline()
 	}
-	if t, err := s.base.findSite(normalizePath(path)); err == nil && t.spec.leaf != nil &&
-		t.spec.leaf.normalize != nil {
-		return t.spec.leaf.normalize(n.Text)
+	if t, err := s.base.findOverrideSite(normalizePath(path)); err == nil && t.spec.scalar != nil &&
+		t.spec.scalar.normalize != nil {
+		return t.spec.scalar.normalize(n.Text)
 	}
 	return n.Text
 }
@@ -415,7 +415,9 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	for _, text := range set {
 		path, _, _ := strings.Cut(text, "=")
 		if slices.ContainsFunc(s.Factors,
-			func(f Factor) bool { return f.Path == path || isUnder(f.Path, path) || isUnder(path, f.Path) }) {
+			func(f Factor) bool {
+				return f.Path == path || isDescendantPath(f.Path, path) || isDescendantPath(path, f.Path)
+			}) {
 			errs = append(errs, &Error{File: "--set " + text, Msg: path + " varies in this sweep"})
 		}
 	}
@@ -423,9 +425,9 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 		return errs
 	}
 	for _, f := range s.Factors {
-		if _, err := s.base.findSite(normalizePath(f.Path)); err != nil {
+		if _, err := s.base.findOverrideSite(normalizePath(f.Path)); err != nil {
 			e := &Error{
-				Path: f.Path, Line: f.at.Line, Col: f.at.Col, Width: utf8.RuneCountInString(f.Path),
+				Path: f.Path, Line: f.pos.Line, Col: f.pos.Col, Width: utf8.RuneCountInString(f.Path),
 				Msg: err.Error(),
 			}
 			if h, ok := errors.AsType[*hintedError](err); ok {
@@ -493,7 +495,7 @@ func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 	set := make([]string, len(setting))
 	var given []string
 	for i, f := range s.Factors {
-		set[i] = f.Path + "=" + cmp.Or(s.unmasked[setting[i]], setting[i])
+		set[i] = f.Path + "=" + cmp.Or(s.unmaskedValues[setting[i]], setting[i])
 		if setting[i] != AsWritten {
 			given = append(given, set[i])
 		}
@@ -534,7 +536,7 @@ func (s *Sweep) Mistake(w Words, msg, hint string) error { return Errors{s.error
 
 // TooMuch returns an error that points at the vary field of the sweep file. Use it for any problem of the sweep as a
 // whole, such as too many runs.
-func (s *Sweep) TooMuch(msg, hint string) error { return Errors{s.errorAt(s.vary, msg, hint)} }
+func (s *Sweep) TooMuch(msg, hint string) error { return Errors{s.errorAt(s.varyNode, msg, hint)} }
 
 func (s *Sweep) errorAt(n *yamldoc.Node, msg, hint string) *Error {
 	return s.file.locateError(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: msg, Hint: hint})

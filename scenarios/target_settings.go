@@ -14,10 +14,10 @@ import (
 // settingSpec returns a spec that decodes one setting of a target, such as a field of target.config. store receives the
 // value in its canonical form.
 func settingSpec(s kind.Setting, store func(string)) *spec {
-	l := &leaf{example: s.Default, set: func(t string) error {
+	l := &scalarSpec{example: s.Default, set: func(t string) error {
 		v, err := s.Canonical(t)
 		if e, ok := err.(*kind.Error); ok {
-			return problem{msg: e.Msg, hint: e.Hint, suggestion: spellingSuggestion(e.Suggestion)}
+			return problem{msg: e.Msg, hint: e.Hint, suggestion: newSpellingSuggestion(e.Suggestion)}
 		}
 		if err == nil {
 			store(v)
@@ -50,7 +50,7 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 	if s.Default != "" {
 		doc += " (default " + s.Default + ")"
 	}
-	return &spec{doc: doc, leaf: l}
+	return &spec{doc: doc, scalar: l}
 }
 
 // settingFields returns one field for each of a target's settings. store is called for each setting in the file.
@@ -68,7 +68,7 @@ func allTargetSettings(settingsOf func(kind.Kind) []kind.Setting, store func(nam
 		for _, f := range settingFields(settingsOf(k.Kind), store) {
 			f.spec.doc = k.Name + ": " + f.spec.doc
 			if i := slices.IndexFunc(fields, func(o field) bool { return o.name == f.name }); i >= 0 {
-				fields[i].spec.otherForms = append(fields[i].spec.otherForms, f.spec)
+				fields[i].spec.extraSchemaForms = append(fields[i].spec.extraSchemaForms, f.spec)
 				continue
 			}
 			fields = append(fields, f)

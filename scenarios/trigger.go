@@ -61,7 +61,7 @@ func triggerSpec(when **plan.Trigger) *spec {
 }
 
 // validateTriggers validates the when field of each fault.
-func (s *Scenario) triggerProblems() (out []problem) {
+func (s *Scenario) validateTriggers() (out []problem) {
 	for i, f := range s.Timeline.Faults {
 		if f.When == nil {
 			continue
@@ -75,7 +75,7 @@ func (s *Scenario) triggerProblems() (out []problem) {
 			})
 		}
 		if err := selector.Parse(t.On).Check(s.selectorCluster()); err != nil {
-			out = append(out, problemAt(at+".on", err, clusterPaths...))
+			out = append(out, problemAt(at+".on", err, clusterFieldPaths...))
 		}
 		events := slices.DeleteFunc([]string{t.Op + t.File, t.Log, t.Function}, func(s string) bool { return s == "" })
 		_, badLog := regexp.Compile(t.Log)
@@ -103,7 +103,7 @@ func (s *Scenario) triggerProblems() (out []problem) {
 			reject("after", "faults are f1, f2, ...; to hold a call after its effect, write hold: after",
 				"%q is not an earlier fault", t.After)
 		}
-		out = append(out, checkTimeRange(at+".within", t.Within, maxRunLength)...)
+		out = append(out, checkTimeRange(at+".within", t.Within, maxRunDuration)...)
 	}
 	return out
 }
@@ -134,7 +134,7 @@ func (t Timeline) withDefaultDowntimes() Timeline {
 	for i, f := range t.Faults {
 		k, _ := plan.KindNamed(f.Kind)
 		if f.Params.StaysDown() {
-			t.Faults[i].For = cmp.Or(f.For, staysDownLength)
+			t.Faults[i].For = cmp.Or(f.For, neverRestartFaultDuration)
 			continue
 		}
 		if restart, ok := findParam(k, "restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) &&
@@ -148,7 +148,7 @@ func (t Timeline) withDefaultDowntimes() Timeline {
 
 // faultPhaseMargin returns the time that is added to the end of the fault phase: [triggerMargin] if any fault has a
 // trigger, and 0 otherwise.
-func (t Timeline) margin() time.Duration {
+func (t Timeline) faultPhaseMargin() time.Duration {
 	if slices.ContainsFunc(t.Faults, func(f Fault) bool { return f.When != nil }) {
 		return triggerMargin
 	}

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestResolveTriggers(t *testing.T) {
+func TestEventTriggeredFaultsResolveWithDefaultTimeoutAndDowntime(t *testing.T) {
 	for entry, want := range map[string]struct {
 		when          string
 		start, length time.Duration
@@ -26,10 +26,10 @@ func TestResolveTriggers(t *testing.T) {
 			"after any operation on all", 2 * time.Second, 9 * time.Millisecond,
 		},
 	} {
-		s, err := Parse([]byte(strings.Replace(smallScenario, smallFault, entry, 1)), "x.yaml")
+		s, err := Parse([]byte(strings.Replace(smallScenario, smallScenarioFault, entry, 1)), "x.yaml")
 		var p *plan.Plan
 		if err == nil {
-			p, err = resolve(s, 1, "v0", noOps)
+			p, err = resolve(s, 1, "v0", describeNoOps)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", entry, err)
@@ -44,7 +44,7 @@ func TestResolveTriggers(t *testing.T) {
 	}
 }
 
-func TestTriggersAndFiltersAreValidated(t *testing.T) {
+func TestInvalidFaultTriggersAndFilePatternsAreRejected(t *testing.T) {
 	const kill = ", process.kill: {on: n1}}"
 	for entry, want := range map[string]string{
 		"{when: {on: n1}" + kill:                                              "names no event",
@@ -61,7 +61,7 @@ func TestTriggersAndFiltersAreValidated(t *testing.T) {
 		"{at: 0s, disk.damage: {on: n1, how: truncate, bits: 2}}":             "only to how: flip",
 		"{at: 0s, for: 1s, disk.hang: {on: n1, file: db, provider: seccomp}}": "provider: fuse",
 	} {
-		_, err := Parse([]byte(strings.Replace(smallScenario, smallFault, entry, 1)), "x.yaml")
+		_, err := Parse([]byte(strings.Replace(smallScenario, smallScenarioFault, entry, 1)), "x.yaml")
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", entry, err, want)
 		}

@@ -34,9 +34,9 @@ func (p problem) Error() string { return p.msg }
 
 // newUnknownWordProblem returns the problem for a word that is not in the list known. Its hint suggests similar words,
 // or is fallback if no known word is similar.
-func unknownWord(msg, word string, known []string, fallback string) problem {
+func newUnknownWordProblem(msg, word string, known []string, fallback string) problem {
 	similar := nearest.Suggest(word, known)
-	return problem{msg: msg, hint: cmp.Or(similar.Hint(), fallback), suggestion: spellingSuggestion(similar)}
+	return problem{msg: msg, hint: cmp.Or(similar.Hint(), fallback), suggestion: newSpellingSuggestion(similar)}
 }
 
 // problemAt converts err to a problem at the given path, and keeps the error's hint and suggested replacements.
@@ -49,7 +49,7 @@ func problemAt(path string, err error, dependsOn ...string) problem {
 		p.hint = e.hint
 	case *selector.Error:
 		p.hint = e.Hint
-		p.suggestion = spellingSuggestion(e.Suggestion)
+		p.suggestion = newSpellingSuggestion(e.Suggestion)
 	case *quantity.UnitError:
 		p.suggestion = &suggestion{e.Number, e.Choices, e.Problem()}
 	case *quantity.AmbiguousError:
@@ -60,12 +60,12 @@ func problemAt(path string, err error, dependsOn ...string) problem {
 	return p
 }
 
-var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`) })
+var scenarioNameRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`) })
 
 // validate returns all problems of a scenario whose defaults are filled in. Unlike [Scenario.validateWithRemedies], it
 // does not test the corrections that the problems suggest.
 func (s *Scenario) validate() (out []problem) {
-	if !validName().MatchString(s.Name) {
+	if !scenarioNameRegexp().MatchString(s.Name) {
 		out = append(out, problem{
 			path: "name",
 			msg: fmt.Sprintf("invalid name %q; use at most 64 of a-z, 0-9, ., _ and -",
@@ -75,30 +75,30 @@ func (s *Scenario) validate() (out []problem) {
 	if slices.Contains(s.Tags, "") {
 		out = append(out, problem{path: "tags", msg: "a tag is empty"})
 	}
-	out = append(out, s.Target.problems()...)
-	out = append(out, s.validateSupport()...)
-	out = append(out, s.validateStaysDown()...)
+	out = append(out, s.Target.validate()...)
+	out = append(out, s.validateTargetSupport()...)
+	out = append(out, s.validateNeverRestartFaults()...)
 	out = append(out, s.validatePlainDisk()...)
 	out = append(out, s.validateCompose()...)
-	out = append(out, networkProblems(s.Network)...)
-	out = append(out, s.mtuProblems()...)
-	out = append(out, s.resourceProblems()...)
-	out = append(out, s.Workload.problems()...)
-	out = append(out, s.workloadKindProblems()...)
+	out = append(out, validateNetwork(s.Network)...)
+	out = append(out, s.validateMTUFaults()...)
+	out = append(out, s.validateResources()...)
+	out = append(out, s.Workload.validate()...)
+	out = append(out, s.validateWorkloadKind()...)
 	out = append(out, s.validateEndpoints()...)
-	out = append(out, s.Timeline.problems(s.selectorCluster())...)
+	out = append(out, s.Timeline.validate(s.selectorCluster())...)
 	for i, f := range s.Timeline.Faults {
-		for _, p := range f.validateSettings(s.Target.Config) {
+		for _, p := range f.validateAgainstTargetConfig(s.Target.Config) {
 			p.path = fmt.Sprintf("timeline.faults[%d].%s", i, p.path)
 			out = append(out, p)
 		}
 	}
-	out = append(out, s.triggerProblems()...)
-	out = append(out, s.loadProblems()...)
-	out = append(out, s.actionProblems()...)
-	out = append(out, s.fixProblems()...)
-	out = append(out, s.toolProblems()...)
-	out = append(out, s.checkProblems()...)
+	out = append(out, s.validateTriggers()...)
+	out = append(out, s.validateLoadEntries()...)
+	out = append(out, s.validateActions()...)
+	out = append(out, s.validateFixes()...)
+	out = append(out, s.validateLoadTool()...)
+	out = append(out, s.validateChecks()...)
 	for i, e := range s.Expect {
 		out = append(out, s.validateExpectation(fmt.Sprintf("expect[%d]", i), e.Text)...)
 	}
@@ -116,20 +116,20 @@ func checkTimeRange(path string, d, limit time.Duration) []problem {
 	return nil
 }
 
-func (w *Workload) problems() (out []problem) {
+func (w *Workload) validate() (out []problem) {
 	add := func(path, format string, a ...any) {
 		out = append(out, problem{path: "workload." + path, msg: fmt.Sprintf(format, a...)})
 	}
 	if w.Keys.Count < 1 || w.Keys.Count > maxKeys {
 		add("keys.count", "%d keys is out of range (1 to %s)", w.Keys.Count, quantity.Count(maxKeys))
 	}
-	out = append(out, w.Keys.distProblems("workload.keys.dist")...)
+	out = append(out, w.Keys.validateDistribution("workload.keys.dist")...)
 	if w.Value < 1 || w.Value > maxValueBytes {
 		add("value", "value size %dB is out of range (1B to %s)", w.Value, quantity.Size(maxValueBytes))
 	}
 	// Stop at invalid HTTP requests. The operation mix is derived from the requests, so errors about the mix would be
 	// redundant.
-	if bad := w.httpProblems(); bad != nil {
+	if bad := w.validateHTTP(); bad != nil {
 		return append(out, bad...)
 	}
 	kind, err := w.catalogEntry()
@@ -139,7 +139,7 @@ func (w *Workload) problems() (out []problem) {
 	if err != nil {
 		return append(out, problemAt("workload.kind", err))
 	}
-	out = append(out, mixProblems("workload.mix", w.Mix, kind.Ops)...)
+	out = append(out, validateOperationMix("workload.mix", w.Mix, kind.Ops)...)
 	l := w.Load
 	set := 0
 	for _, given := range []bool{l.Rate != 0, l.OfMax != 0, l.Closed} {
@@ -177,11 +177,11 @@ func (w *Workload) problems() (out []problem) {
 }
 
 // validateDistribution checks the key distribution and its parameters. The problems have the given path.
-func (k Keys) distProblems(path string) []problem {
+func (k Keys) validateDistribution(path string) []problem {
 	if k.Hot != 0 && k.Dist != plan.HotDist {
 		return []problem{{path: path, msg: "the keys beside a hot key are uniform", hint: "remove dist or hot"}}
 	}
-	zipf, hot := k.distParams()
+	zipf, hot := k.distributionParams()
 	if slices.Contains([]string{"uniform", "sequential"}, k.Dist) || (zipf > 0 && zipf <= 10) || (hot > 0 && hot <= 1) {
 		return nil
 	}
@@ -191,7 +191,7 @@ func (k Keys) distProblems(path string) []problem {
 }
 
 // validateOperationMix checks that mix names only operations in ops, each at most once, and that its shares sum to 1.
-func mixProblems(path string, mix []plan.Share, ops []string) (out []problem) {
+func validateOperationMix(path string, mix []plan.Share, ops []string) (out []problem) {
 	var sum float64
 	for i, m := range mix {
 		if !slices.Contains(ops, m.Kind) || !(m.P >= 0 && m.P <= 1) {
@@ -212,12 +212,12 @@ func mixProblems(path string, mix []plan.Share, ops []string) (out []problem) {
 }
 
 // validate checks the timeline's phases, its repetition and its faults. Node selectors are checked against cluster.
-func (t *Timeline) problems(in selector.Cluster) (out []problem) {
+func (t *Timeline) validate(cluster selector.Cluster) (out []problem) {
 	for _, p := range []struct {
 		name string
 		d    time.Duration
 	}{{"warmup", t.Warmup}, {"baseline", t.Baseline}, {"recovery", t.Recovery}} {
-		out = append(out, checkTimeRange("timeline."+p.name, p.d, maxRunLength)...)
+		out = append(out, checkTimeRange("timeline."+p.name, p.d, maxRunDuration)...)
 	}
 	if t.Warmup+t.Baseline+t.Recovery <= 0 && len(t.entries()) == 0 {
 		out = append(out, problem{
@@ -232,14 +232,14 @@ func (t *Timeline) problems(in selector.Cluster) (out []problem) {
 			msg:  fmt.Sprintf("%d faults; at most %d", len(t.Faults), maxFaults),
 		})
 	}
-	out = append(out, t.repeatProblems()...)
-	out = append(out, t.validateDisks()...)
+	out = append(out, t.validateRepeat()...)
+	out = append(out, t.validateDiskCompatibility()...)
 	for i := range t.Faults {
 		path := "timeline.faults[" + strconv.Itoa(i) + "]"
-		for _, p := range t.Faults[i].problems(in, true) {
+		for _, p := range t.Faults[i].validate(cluster, true) {
 			p.path = joinPath(path, p.path)
 			for j, n := range p.dependsOn {
-				if !slices.Contains(clusterPaths, n) {
+				if !slices.Contains(clusterFieldPaths, n) {
 					p.dependsOn[j] = joinPath(path, n)
 				}
 			}

@@ -12,13 +12,13 @@ import (
 
 // validateTargetSupport rejects each fault and fix whose node selector can pick a node that does not support the fault
 // or fix.
-func (s *Scenario) validateSupport() (out []problem) {
+func (s *Scenario) validateTargetSupport() (out []problem) {
 	t := &s.Target
 	for i, f := range s.Timeline.Faults {
 		path := fmt.Sprintf("timeline.faults[%d].%s", i, f.Kind)
 		k, _ := plan.KindNamed(f.Kind)
 		if !k.Emulated || f.Provider == "agent" {
-			out = append(out, t.unsupportedProblems(path, k.Name, f.On, k.Asks, k.Instead)...)
+			out = append(out, t.validateAdminSupport(path, k.Name, f.On, k.Asks, k.Instead)...)
 		}
 		for _, g := range t.selectableGroups(f.On) {
 			if g.Job && f.On != "" {
@@ -31,7 +31,7 @@ func (s *Scenario) validateSupport() (out []problem) {
 	}
 	for i, f := range s.Timeline.Fixes {
 		k, _ := plan.FixNamed(f.Kind)
-		out = append(out, t.unsupportedProblems(fmt.Sprintf("timeline.fixes[%d].%s", i, f.Kind), k.Name, f.On, k.Asks,
+		out = append(out, t.validateAdminSupport(fmt.Sprintf("timeline.fixes[%d].%s", i, f.Kind), k.Name, f.On, k.Asks,
 			"fault.heal, limit.raise and load.thin work with every target")...)
 	}
 	return out
@@ -40,7 +40,7 @@ func (s *Scenario) validateSupport() (out []problem) {
 // validateAdminSupport returns a problem for the fault or fix at path if its node selector, on, can pick a node whose
 // admin socket does not serve the URL path adminPath. name is the kind of the fault or fix, and alternativeHint is the
 // problem's hint.
-func (t *Target) unsupportedProblems(path, name, on, adminPath, instead string) []problem {
+func (t *Target) validateAdminSupport(path, name, on, adminPath, alternativeHint string) []problem {
 	for _, g := range t.selectableGroups(on) {
 		k, known := target.Named(t.toPlan().Of(g).Kind)
 		if !known || adminPath == "" || k.Serves(adminPath) {
@@ -52,7 +52,7 @@ func (t *Target) unsupportedProblems(path, name, on, adminPath, instead string) 
 		}
 		return []problem{{
 			path: path, msg: fmt.Sprintf("%s needs support from the target, which %s lacks", name, subject),
-			hint: instead, dependsOn: []string{"target"},
+			hint: alternativeHint, dependsOn: []string{"target"},
 		}}
 	}
 	return nil

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestFaultSupportDependsOnTheSelectedNodes covers both a scenario file and the arguments of brownout fault add.
-func TestFaultSupportDependsOnTheSelectedNodes(t *testing.T) {
+// TestFaultIsRejectedIfASelectedNodeDoesNotSupportIt covers both a scenario file and the arguments of brownout fault add.
+func TestFaultIsRejectedIfASelectedNodeDoesNotSupportIt(t *testing.T) {
 	const target = "version: 1\nname: x\ntarget: {kind: kvserver, groups: {store: {nodes: 3}, " +
 		"proxy: {nodes: 1, replica: false, command: /bin/proxy, port: 7000}}}\n"
 	s, err := Parse([]byte(target+"timeline: {baseline: 1s}"), "x.yaml")

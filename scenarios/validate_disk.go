@@ -10,7 +10,7 @@ import (
 )
 
 // loopDeviceProviders lists the injection mechanisms that need each node to have its own file system on a loop device.
-var loopProviders = []string{"ext4", "io.max", "blkio.throttle"}
+var loopDeviceProviders = []string{"ext4", "io.max", "blkio.throttle"}
 
 // seccompProvider is the injection mechanism that intercepts the target's system calls. It works with any kind of disk.
 const seccompProvider = "seccomp"
@@ -25,7 +25,7 @@ func (f *Fault) needsSlowFS() bool {
 	case f.Provider == "":
 		return !slices.Contains(plan.Providers[f.Kind], seccompProvider) || plan.Selects(f.Kind, f.Params) != ""
 	}
-	return f.Provider != seccompProvider && !slices.Contains(loopProviders, f.Provider)
+	return f.Provider != seccompProvider && !slices.Contains(loopDeviceProviders, f.Provider)
 }
 
 // validatePlainDisk rejects the faults that need the FUSE file system slowfs if the target has disk: plain, which
@@ -48,15 +48,15 @@ func (s *Scenario) validatePlainDisk() (out []problem) {
 
 // validateDiskCompatibility rejects a timeline in which one fault needs a loop device and another needs the FUSE file
 // system slowfs. A node has only one disk, which is chosen before the node starts.
-func (t *Timeline) validateDisks() (out []problem) {
+func (t *Timeline) validateDiskCompatibility() (out []problem) {
 	other := slices.IndexFunc(t.Faults, func(f Fault) bool { return f.needsSlowFS() })
 	for i, f := range t.Faults {
-		if other >= 0 && slices.Contains(loopProviders, f.Provider) {
+		if other >= 0 && slices.Contains(loopDeviceProviders, f.Provider) {
 			out = append(out, problem{
 				path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind),
 				msg: fmt.Sprintf("%s needs a loop device but %s %s needs slowfs, and a node has only one disk",
 					f.Provider, faultID(other), t.Faults[other].Kind),
-				hint: "use two scenarios", remedies: remediesOf("provider: fuse"),
+				hint: "use two scenarios", remedies: newRemedies("provider: fuse"),
 				dependsOn: []string{"timeline.faults"},
 			})
 		}
@@ -66,7 +66,7 @@ func (t *Timeline) validateDisks() (out []problem) {
 
 // validateFileParams checks the file pattern of a disk fault. For disk.damage, it also checks that each parameter
 // applies to the selected kind of damage.
-func (f *Fault) validateFiles() (out []problem) {
+func (f *Fault) validateFileParams() (out []problem) {
 	if err := checkGlob(f.Params.String("file")); err != nil {
 		out = append(out, problemAt(joinPath(f.Kind, "file"), err))
 	}
@@ -76,7 +76,7 @@ func (f *Fault) validateFiles() (out []problem) {
 		if f.Kind == plan.DiskDamage && f.Params.Has(p.key) && cmp.Or(f.Params.String("how"), "flip") != p.how {
 			out = append(out, problem{
 				path: joinPath(f.Kind, p.name), msg: p.name + " applies only to how: " + p.how,
-				remedies: remediesOf("how: "+p.how, "no "+p.name),
+				remedies: newRemedies("how: "+p.how, "no "+p.name),
 			})
 		}
 	}

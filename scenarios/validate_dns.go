@@ -19,15 +19,15 @@ func (f *Fault) validateDNS() (out []problem) {
 	}
 	switch {
 	case p.NewAddress() && p.StaysDown():
-		reject("address", remediesOf("no address"), "a node with restart: never does not return with any address")
+		reject("address", newRemedies("no address"), "a node with restart: never does not return with any address")
 	case p.NewAddress() && p.Has("process"):
-		reject("address", remediesOf("no address", "no process"), "address: new needs a restart of the whole node")
-	case strings.HasPrefix(f.Kind, "dns.") && p.Has("name") && !validHostPattern(p.String("name")):
-		reject("name", remediesOf("no name"), "%q is not one host name, such as n1 or \"db-*\"", p.String("name"))
+		reject("address", newRemedies("no address", "no process"), "address: new needs a restart of the whole node")
+	case strings.HasPrefix(f.Kind, "dns.") && p.Has("name") && !isValidHostPattern(p.String("name")):
+		reject("name", newRemedies("no name"), "%q is not one host name, such as n1 or \"db-*\"", p.String("name"))
 	}
 	add := p.Duration("add")
 	if f.Kind == plan.DNSDelay && f.For > 0 && add+delayVerifyMargin > f.For {
-		reject("add", []remedy{longerFor(add + time.Second)},
+		reject("add", []remedy{longerDurationRemedy(add + time.Second)},
 			"the fault is too short to verify: an answer takes %s and the fault ends after %s",
 			quantity.Duration(add), quantity.Duration(f.For))
 	}
@@ -35,6 +35,6 @@ func (f *Fault) validateDNS() (out []problem) {
 }
 
 // isValidHostPattern reports whether name is a DNS host name, in which * may stand for any text.
-func validHostPattern(name string) bool {
+func isValidHostPattern(name string) bool {
 	return len(name) <= 253 && regexp.MustCompile(`^([\w*-]{1,63}(\.|$))+$`).MatchString(name)
 }

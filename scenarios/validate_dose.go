@@ -13,7 +13,7 @@ import (
 
 // validateAgainstTargetConfig rejects a fault that would have no effect, or could not be verified, on a target with the
 // settings in config.
-func (f *Fault) validateSettings(config map[string]string) []problem {
+func (f *Fault) validateAgainstTargetConfig(config map[string]string) []problem {
 	p := f.Params
 	configured := cmp.Or(config["codec"], "binary")
 	switch log := cmp.Or(config["log"], "wal"); {
@@ -22,7 +22,7 @@ func (f *Fault) validateSettings(config map[string]string) []problem {
 		return []problem{{
 			path:      joinPath(f.Kind, "which"),
 			msg:       "readers hold no lock where target.config.lock is lockfree-read",
-			remedies:  remediesOf("which: apply"),
+			remedies:  newRemedies("which: apply"),
 			dependsOn: []string{"target.config"},
 		}}
 	case f.Kind == "codec.switch" && log != "wal":
@@ -59,7 +59,7 @@ func (f *Fault) validateFeasibility() (out []problem) {
 	}
 	mustOutlast := func(name string, what string) {
 		if v := p.Duration(name); f.For > 0 && v >= f.For {
-			reject(name, []remedy{longerFor(2 * v)}, "%s %s, but the fault ends after %s", what, d(v), d(f.For))
+			reject(name, []remedy{longerDurationRemedy(2 * v)}, "%s %s, but the fault ends after %s", what, d(v), d(f.For))
 		}
 	}
 	out = append(out, f.validateDNS()...)
@@ -69,7 +69,7 @@ func (f *Fault) validateFeasibility() (out []problem) {
 		burst := p.Duration("burst")
 		if limit := time.Duration(percent / 100 * float64(cgroup.MaxPeriod)); limit >= cgroup.MinQuota &&
 			burst > limit {
-			reject("burst", remediesOf(durationField("burst", limit.Truncate(time.Millisecond))),
+			reject("burst", newRemedies(formatDurationField("burst", limit.Truncate(time.Millisecond))),
 				"a burst of %s at %s needs a period above the kernel's maximum of %s", d(burst),
 				quantity.Percent(percent), d(cgroup.MaxPeriod))
 		}
@@ -80,38 +80,38 @@ func (f *Fault) validateFeasibility() (out []problem) {
 		out = append(out, f.validateJitter()...)
 		activeFor := f.For
 		if f.Profile != nil && f.Profile.Flap > 0 {
-			activeFor = min(activeFor, time.Duration(float64(f.Profile.Flap)*cmp.Or(f.Profile.Duty, defaultDuty)))
+			activeFor = min(activeFor, time.Duration(float64(f.Profile.Flap)*cmp.Or(f.Profile.Duty, defaultDutyCycle)))
 		}
 		// Packets that are in flight when the fault ends are released early, so they show less than the full delay.
 		if add := p.Duration("add"); activeFor > 0 && add >= activeFor/2 && add+delayVerifyMargin > activeFor {
 			reject("add", []remedy{
-				{longerFor(add + time.Second)[0], fmt.Sprintf("profile: {flap: %s}", d(4*add))},
-				{durationField("add", activeFor/4)},
+				{longerDurationRemedy(add + time.Second)[0], fmt.Sprintf("profile: {flap: %s}", d(4*add))},
+				{formatDurationField("add", activeFor/4)},
 			},
 				"the fault is too short to verify: packets take %s and the fault ends after %s", d(add), d(activeFor))
 		}
 	case "disk.hang":
 		if each := p.Duration("each"); f.For > 0 && each >= f.For {
-			reject("each", []remedy{{"no each"}, longerFor(2 * each)},
+			reject("each", []remedy{{"no each"}, longerDurationRemedy(2 * each)},
 				"each operation would hang for %s, but the fault ends after %s", d(each), d(f.For))
 		}
 	case "process.pause", "process.kill", "process.term":
 		switch {
 		case !p.Has("process"):
 		case p.String("process") == "":
-			reject("process", remediesOf("no process"), "process needs a name")
+			reject("process", newRemedies("no process"), "process needs a name")
 		case p.StaysDown():
-			reject("restart", remediesOf("restart: 1s", "no process"), "restart: never applies only to a whole node")
+			reject("restart", newRemedies("restart: 1s", "no process"), "restart: never applies only to a whole node")
 		}
 	case "process.restart":
 		switch older := p.String("data") == "older"; {
 		case p.Has("age_ns") && !older:
-			reject("age", remediesOf("data: older", "no age"), "age requires data: older")
+			reject("age", newRemedies("data: older", "no age"), "age requires data: older")
 		case older && !p.Has("age_ns"):
 			kind, _ := plan.KindNamed(f.Kind)
 			age, _ := findParam(kind, "age")
 			if v, err := quantity.ParseDuration(age.Default); err == nil && f.For > 0 && v >= f.For {
-				reject("data", []remedy{longerFor(10 * time.Second)},
+				reject("data", []remedy{longerDurationRemedy(10 * time.Second)},
 					"the first node restarts with data that is %s old, but the fault ends after %s", age.Default,
 					d(f.For))
 			}
@@ -121,7 +121,7 @@ func (f *Fault) validateFeasibility() (out []problem) {
 		mustOutlast("down", "a node is down for")
 	case "clock.skew":
 		if rate := p.Float("rate"); p.String("direction") == "back" && rate >= 100 {
-			reject("rate", remediesOf("rate: 99%"), "a clock that loses %s would stop or run backwards",
+			reject("rate", newRemedies("rate: 99%"), "a clock that loses %s would stop or run backwards",
 				quantity.Percent(rate))
 		}
 	case "lock.convoy":
@@ -133,8 +133,8 @@ func (f *Fault) validateFeasibility() (out []problem) {
 		// The target enforces the same limit: the lock may be held for at most 90% of the period.
 		if limit := period * 9 / 10 / tasks; p.Duration("hold") > limit {
 			reject("hold", []remedy{
-				{durationField("hold", limit.Truncate(time.Microsecond))},
-				{durationField("period", 2*tasks*p.Duration("hold")), "no contenders"},
+				{formatDurationField("hold", limit.Truncate(time.Microsecond))},
+				{formatDurationField("period", 2*tasks*p.Duration("hold")), "no contenders"},
 			},
 				"holding the lock %d times for %s takes more than 90%% of the %s period",
 				int(tasks), d(p.Duration("hold")), d(period))
@@ -169,7 +169,7 @@ func (f *Fault) validateJitter() []problem {
 	if !f.Params.Has("add_ns") || jitterScale*float64(jitter) <= float64(add) {
 		return nil
 	}
-	remedies := remediesOf(durationField("jitter", add), durationField("add", jitter), "dist: pareto")
+	remedies := newRemedies(formatDurationField("jitter", add), formatDurationField("add", jitter), "dist: pareto")
 	return []problem{{path: joinPath(f.Kind, "jitter"), remedies: remedies, msg: fmt.Sprintf(
 		"jitter %s is %s add %s, which would mean negative delays", quantity.Duration(jitter), comparison,
 		quantity.Duration(add))}}

@@ -20,7 +20,7 @@ import (
 func MetricScope(s *Scenario) metric.Scope {
 	t := s.Timeline
 	load := s.planLoad()
-	load.Entries = s.loadEntries(0)
+	load.Entries = s.resolveLoadEntries(0)
 	scope := metric.Scope{
 		Repeats: t.Repeat != nil,
 		Ops:     metric.Operations(load),
@@ -48,10 +48,10 @@ func MetricScope(s *Scenario) metric.Scope {
 // things that the scenario has.
 func (s *Scenario) validateExpectation(path, text string) []problem {
 	scope := MetricScope(s)
-	sentence, err := expect.Parse(text, scope.Ops...)
+	expectation, err := expect.Parse(text, scope.Ops...)
 	if e, ok := err.(*metric.Error); ok {
 		return []problem{{
-			path: path, msg: e.Msg, hint: e.Hint, suggestion: spellingSuggestion(e.Suggestion),
+			path: path, msg: e.Msg, hint: e.Hint, suggestion: newSpellingSuggestion(e.Suggestion),
 			start: e.Start, width: e.Width,
 		}}
 	}
@@ -66,22 +66,22 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 		at = utf8.RuneCountInString(text[:at])
 		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, dependsOn: needs})
 	}
-	if sentence.NeedsFault() && scope.Entries == nil && sentence.Period.Name == "" && !sentence.IsSeries() &&
-		!sentence.FromHeal() {
+	if expectation.NeedsFault() && scope.Entries == nil && expectation.Period.Name == "" && !expectation.IsSeries() &&
+		!expectation.FromHeal() {
 		report("", "this expectation applies to the fault phase, but the timeline has no fault",
-			s.Timeline.periodsHint(), entryPaths...)
+			s.Timeline.periodsHint(), timelineEntryPaths...)
 	}
-	s.validateCheckName(sentence, report)
-	for _, p := range sentence.Condition.Check(scope) {
+	s.validateCheckName(expectation, report)
+	for _, p := range expectation.Condition.Check(scope) {
 		report(p.Word, p.Msg, p.Hint, p.Fields...)
-		out[len(out)-1].suggestion = spellingSuggestion(p.Suggestion)
+		out[len(out)-1].suggestion = newSpellingSuggestion(p.Suggestion)
 	}
-	if sentence.Check == expect.Recovery && s.Timeline.Recovery == 0 {
+	if expectation.Check == expect.Recovery && s.Timeline.Recovery == 0 {
 		report("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
-	if err := checkLocation(sentence.At, scope.Cluster); err != nil {
+	if err := checkDiagnosisLocation(expectation.At, scope.Cluster); err != nil {
 		p := problemAt(path, err)
-		report(sentence.At, p.msg, p.hint, clusterPaths...)
+		report(expectation.At, p.msg, p.hint, clusterFieldPaths...)
 		out[len(out)-1].suggestion = p.suggestion
 	}
 	return out
@@ -89,34 +89,34 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 
 // checkDiagnosisLocation returns an error unless at is empty, or is a location that a diagnosis can report: a node's
 // name, leader or follower.
-func checkLocation(at string, in selector.Cluster) error {
-	known := append(in.Nodes.Names(), selector.Leader, selector.Follower)
+func checkDiagnosisLocation(at string, cluster selector.Cluster) error {
+	known := append(cluster.Nodes.Names(), selector.Leader, selector.Follower)
 	if at == "" || slices.ContainsFunc(known, func(name string) bool { return strings.EqualFold(name, at) }) {
 		return nil
 	}
-	if err := in.CheckNode(at); err != nil {
+	if err := cluster.CheckNode(at); err != nil {
 		return err
 	}
-	if group := in.Nodes.InGroup(at); group != nil {
+	if group := cluster.Nodes.InGroup(at); group != nil {
 		return &hintedError{at + " is a group, and a diagnosis names one node", "write " + metric.OneOf(group.Names())}
 	}
-	return unknownWord(fmt.Sprintf("unknown location %q", at), at, known, "write "+metric.OneOf(known))
+	return newUnknownWordProblem(fmt.Sprintf("unknown location %q", at), at, known, "write "+metric.OneOf(known))
 }
 
 // validateCheckName calls report if the expectation names a check that this scenario does not have.
-func (s *Scenario) validateCheckName(sentence expect.Sentence, report func(word, msg, hint string, needs ...string)) {
+func (s *Scenario) validateCheckName(expectation expect.Sentence, report func(word, msg, hint string, needs ...string)) {
 	workload := cmp.Or(s.Workload.Kind, catalog.Default)
 	names, known := expect.ChecksOf[workload]
 	if !s.Workload.Source().Keyed {
 		names = nil
 		// Without keys, check only the names of the user's own checks here. validateKeylessExpectations reports
 		// expectations about linearizability and durability.
-		known = sentence.Check == expect.Named
+		known = expectation.Check == expect.Named
 	}
 	for _, c := range s.checksWithDefaults() {
 		names = append(slices.Clip(names), strings.ToLower(c.Name))
 	}
-	if name := sentence.CheckName(workload); known && name != "" && !slices.Contains(names, name) {
+	if name := expectation.CheckName(workload); known && name != "" && !slices.Contains(names, name) {
 		hint := "remove this expectation"
 		if names != nil {
 			hint += ", or name one of: " + strings.Join(names, ", ")
@@ -146,7 +146,7 @@ func (t Timeline) periodsHint() string {
 }
 
 // faultListHint returns a hint that lists the ID and the kind of each fault.
-func (s *Scenario) faultHint() string {
+func (s *Scenario) faultListHint() string {
 	var words []string
 	for i, f := range s.Timeline.Faults {
 		words = append(words, faultID(i)+" "+f.Kind)

@@ -16,20 +16,20 @@ import (
 
 // validate checks one fault of the timeline. The paths of the returned problems are relative to the fault. If mustEnd
 // is true, a fault that would last until it is removed is rejected.
-func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
+func (f *Fault) validate(cluster selector.Cluster, mustEnd bool) (out []problem) {
 	k, ok := plan.KindNamed(f.Kind)
 	if !ok {
 		return []problem{{path: "", msg: fmt.Sprintf("unknown fault %q", f.Kind), hint: nearest.Hint(f.Kind, faultKindNames())}}
 	}
-	out = append(out, checkTimeRange("at", f.At, maxRunLength)...)
-	out = append(out, checkTimeRange("for", f.For, maxRunLength)...)
+	out = append(out, checkTimeRange("at", f.At, maxRunDuration)...)
+	out = append(out, checkTimeRange("for", f.For, maxRunDuration)...)
 	out = append(out, f.validateParams(k)...)
 	out = append(out, f.validateDuration(k, mustEnd)...)
 	out = append(out, f.validateProfile(k)...)
-	out = append(out, f.validateNet()...)
-	out = append(out, f.validateQuota()...)
+	out = append(out, f.validateNetworkParams()...)
+	out = append(out, f.validateCPUQuota()...)
 	out = append(out, f.validateFeasibility()...)
-	out = append(out, f.validateFiles()...)
+	out = append(out, f.validateFileParams()...)
 	if names := plan.Providers[f.Kind]; f.Provider != "" && !slices.Contains(names, f.Provider) {
 		out = append(out, problem{
 			path: joinPath(k.Name, "provider"),
@@ -47,10 +47,10 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 		}
 		out = append(out, problem{
 			path: path, msg: fmt.Sprintf("%s cannot inject this %s: %s", f.Provider, k.Name, r.Why),
-			remedies: remediesOf(strings.Split(r.Cure, ", or ")...), dependsOn: needs,
+			remedies: newRemedies(strings.Split(r.Cure, ", or ")...), dependsOn: needs,
 		})
 	}
-	return append(out, f.validateSelectors(k, in)...)
+	return append(out, f.validateSelectors(k, cluster)...)
 }
 
 // validateParams checks a fault's parameters and their combinations. It repeats the decoder's checks, because a
@@ -126,8 +126,8 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	return out
 }
 
-// validateQuota checks that the kernel accepts the quota of a cpu.quota fault.
-func (f *Fault) validateQuota() []problem {
+// validateCPUQuota checks that the kernel accepts the quota of a cpu.quota fault.
+func (f *Fault) validateCPUQuota() []problem {
 	percent := f.Params.Float("percent")
 	if f.Kind != "cpu.quota" || percent <= 0 {
 		return nil
@@ -153,7 +153,7 @@ func (f *Fault) validateQuota() []problem {
 }
 
 // validateNetworkParams checks the parameters of a network fault against each other and against the fault's duration.
-func (f *Fault) validateNet() (out []problem) {
+func (f *Fault) validateNetworkParams() (out []problem) {
 	reject := func(name, format string, args ...any) {
 		out = append(out, problem{path: joinPath(f.Kind, name), msg: fmt.Sprintf(format, args...)})
 	}
@@ -162,20 +162,20 @@ func (f *Fault) validateNet() (out []problem) {
 	if add := p.Duration("add"); (f.Kind == "net.delay" || f.Kind == "net.reorder") && f.For > 0 && add >= f.For {
 		reject("add", "packets delayed by %s arrive after the fault has ended (for: %s), so the fault could "+
 			"not be verified", quantity.Duration(add), quantity.Duration(f.For))
-		suggest(longerFor(add + time.Second))
+		suggest(longerDurationRemedy(add + time.Second))
 	}
 	switch idle := p.Duration("idle"); {
 	case idle == 0:
 	case p.Has("every_ns"):
 		reject("idle", "idle and every are mutually exclusive: both set the time of a reset")
-		suggest(remediesOf("no every", "no idle")...)
+		suggest(newRemedies("no every", "no idle")...)
 	case p.String("new") == "drop":
 		reject("idle", "idle and new: drop are mutually exclusive: a new connection is not idle")
-		suggest(remediesOf("no new", "no idle")...)
+		suggest(newRemedies("no new", "no idle")...)
 	case f.For > 0 && f.For < idle+time.Second:
 		reject("idle", "the fault ends too soon (for: %s) to verify that it drops a connection after %s",
 			quantity.Duration(f.For), quantity.Duration(idle))
-		suggest(longerFor(idle + 2*time.Second))
+		suggest(longerDurationRemedy(idle + 2*time.Second))
 	}
 	switch f.Kind {
 	case "net.loss":
@@ -183,7 +183,7 @@ func (f *Fault) validateNet() (out []problem) {
 		burst := p.Float("burst")
 		if burst > 0 && percent < 100 && percent/(100-percent) > burst {
 			reject("burst", "a mean burst length of %g cannot produce %g %% loss", burst, percent)
-			suggest(remediesOf(fmt.Sprintf("burst: %.0f", math.Ceil(percent/(100-percent))), "no burst")...)
+			suggest(newRemedies(fmt.Sprintf("burst: %.0f", math.Ceil(percent/(100-percent))), "no burst")...)
 		}
 		if p.Has("to_bad") && p.Float("to_bad") > 0 && p.Has("bad") && p.Float("bad") == 0 && p.Float("good") == 0 {
 			reject("bad", "nothing is lost in either state")
@@ -196,7 +196,7 @@ func (f *Fault) validateNet() (out []problem) {
 			if queueBytes := p.Duration("queue_time").Seconds() * limit / 8; queueBytes < 1514 {
 				reject("queue_time", "in %s the link sends %.0f bytes, less than one packet of 1514",
 					quantity.Duration(p.Duration("queue_time")), queueBytes)
-				suggest(remedy{durationField("queue_time", time.Duration(math.Ceil(1514*8*1000/limit))*time.Millisecond)})
+				suggest(remedy{formatDurationField("queue_time", time.Duration(math.Ceil(1514*8*1000/limit))*time.Millisecond)})
 			}
 		}
 	}
@@ -227,22 +227,22 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	case f.For == 0 && (!k.InstantWith(f.Params) || every != 0) && mustEnd:
 		out = append(out, problem{
 			path: "for", msg: fmt.Sprintf("%s does not end by itself: for is missing", k.Name),
-			remedies: []remedy{longerFor(10 * time.Second)}, dependsOn: []string{"for", joinPath(k.Name, "every")},
+			remedies: []remedy{longerDurationRemedy(10 * time.Second)}, dependsOn: []string{"for", joinPath(k.Name, "every")},
 		})
 	case f.length() == 0 && mustEnd && hasRestart:
 		out = append(out, problem{
 			path:     k.Name,
 			msg:      fmt.Sprintf("%s never ends: no restart time is set", k.Name),
-			remedies: remediesOf("restart: 3s", "for: 10s"), dependsOn: []string{k.Name, "for"},
+			remedies: newRemedies("restart: 3s", "for: 10s"), dependsOn: []string{k.Name, "for"},
 		})
 	case hasLength && f.For != 0 && f.For < length:
 		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s is shorter than the pause of %s",
-			quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{longerFor(length)}})
+			quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{longerDurationRemedy(length)}})
 	case hasLength && every != 0 && every <= length:
 		out = append(out, problem{
 			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("a pause of %s every %s would never end", quantity.Duration(length),
-				quantity.Duration(every)), remedies: remediesOf(durationField("every", 2*length), "no every"),
+				quantity.Duration(every)), remedies: newRemedies(formatDurationField("every", 2*length), "no every"),
 		})
 	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length:
 		// Pauses with a Pareto distribution last 1.9 times their median on average.
@@ -250,20 +250,20 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("heavy-tailed pauses with a median of %s average nearly twice that, too long to "+
 				"repeat every %s", quantity.Duration(length), quantity.Duration(every)),
-			remedies: remediesOf(durationField("every", 2*length)),
+			remedies: newRemedies(formatDurationField("every", 2*length)),
 		})
 	case f.For != 0 && every >= f.For:
 		out = append(out, problem{
 			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("the fault ends after %s, before a second round could begin (every: %s)",
 				quantity.Duration(f.For), quantity.Duration(every)), remedies: []remedy{
-				longerFor(2 * every),
+				longerDurationRemedy(2 * every),
 				{"no every"},
 			},
 		})
 	case restart != 0 && f.For != 0 && f.For < restart:
 		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before the restart after %s",
-			quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{longerFor(restart)}})
+			quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{longerDurationRemedy(restart)}})
 	}
 	return out
 }

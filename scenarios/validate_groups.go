@@ -55,12 +55,12 @@ func (t *Target) validateGroups() (out []problem) {
 		for _, after := range g.After {
 			if t.groupIndex(after.Group) < 0 {
 				names := slices.Sorted(slices.Values(planned.Layout().Groups()))
-				out = append(out, problemAt("target.groups."+g.Name+".after", unknownWord(
+				out = append(out, problemAt("target.groups."+g.Name+".after", newUnknownWordProblem(
 					fmt.Sprintf("there is no group %q", after.Group), after.Group, names,
 					"groups: "+strings.Join(names, ", "))))
 			}
 		}
-		if cycle := t.findCycle([]string{g.Name}, map[string]bool{}); cycle != nil && slices.Min(cycle) == g.Name {
+		if cycle := t.findStartOrderCycle([]string{g.Name}, map[string]bool{}); cycle != nil && slices.Min(cycle) == g.Name {
 			reject("after", "remove one dependency", "after forms a cycle: %s", strings.Join(cycle, " → "))
 		}
 	}
@@ -77,7 +77,7 @@ func (t *Target) validateGroups() (out []problem) {
 		out = t.validateReplicaSets()
 	}
 	out = slices.Concat(out, t.validateSetup(places),
-		checkTimeRange("target.start_timeout", t.StartTimeout, maxRunLength))
+		checkTimeRange("target.start_timeout", t.StartTimeout, maxRunDuration))
 	seen := map[string]bool{} // remove duplicates, because several groups can inherit the same mistake
 	return slices.DeleteFunc(out, func(p problem) bool {
 		defer func() { seen[p.path+p.msg] = true }()
@@ -90,7 +90,7 @@ func (t *Target) validateGroups() (out []problem) {
 func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, places []program.Place) (out []problem) {
 	path := "target.groups." + g.Name + "."
 	if k, ok := target.Named(groupTarget.Kind); !ok {
-		return []problem{problemAt(path+"kind", validateTarget(groupTarget.Kind))}
+		return []problem{problemAt(path+"kind", validateTargetKind(groupTarget.Kind))}
 	} else if len(g.Config) > 0 {
 		for _, p := range validateConfig(k, groupTarget.Config) {
 			p.path = path + strings.TrimPrefix(p.path, "target.")
@@ -131,12 +131,12 @@ func (t *Target) validateSetup(places []program.Place) (out []problem) {
 		}
 		for _, a := range step.Command {
 			if _, err := program.Expand(a, 0, places); len(places) > 0 && err != nil {
-				out = append(out, problemAt(path+".command", err, clusterPaths...))
+				out = append(out, problemAt(path+".command", err, clusterFieldPaths...))
 			}
 		}
 		on := selector.Parse(step.On)
 		if err := on.Check(t.selectorCluster()); step.On != "" && err != nil {
-			out = append(out, problemAt(path+".on", err, clusterPaths...))
+			out = append(out, problemAt(path+".on", err, clusterFieldPaths...))
 		}
 	}
 	return out
@@ -149,7 +149,7 @@ func (t *Target) groupIndex(name string) int {
 
 // findStartOrderCycle searches for a cycle in the start order of the groups, by extending chain along their after
 // fields. It returns the extended chain if that leads back to chain[0], and nil otherwise.
-func (t *Target) findCycle(chain []string, seen map[string]bool) []string {
+func (t *Target) findStartOrderCycle(chain []string, seen map[string]bool) []string {
 	i := t.groupIndex(chain[len(chain)-1])
 	if i < 0 || seen[t.Groups[i].Name] {
 		return nil
@@ -159,7 +159,7 @@ func (t *Target) findCycle(chain []string, seen map[string]bool) []string {
 		longer := append(slices.Clone(chain), after.Group)
 		if after.Group == chain[0] {
 			return longer
-		} else if found := t.findCycle(longer, seen); found != nil {
+		} else if found := t.findStartOrderCycle(longer, seen); found != nil {
 			return found
 		}
 	}
@@ -177,8 +177,8 @@ func (t *Target) replicaPrograms() (all []*plan.Program) {
 	return all
 }
 
-// hasClient reports whether the replicas have a client protocol.
-func (t *Target) hasClient() bool {
+// hasClientProtocol reports whether the replicas have a client protocol.
+func (t *Target) hasClientProtocol() bool {
 	all := t.replicaPrograms()
 	return len(all) == 0 || len(all[0].Client) > 0
 }
@@ -188,21 +188,21 @@ func (s *Scenario) validateEndpoints() []problem {
 	t := &s.Target
 	endpoints := s.Workload.Endpoints
 	planned := t.toPlan()
-	in := t.selectorCluster()
+	cluster := t.selectorCluster()
 	reject := func(hint, format string, a ...any) []problem {
-		return []problem{{path: "workload.endpoints", msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: clusterPaths}}
+		return []problem{{path: "workload.endpoints", msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: clusterFieldPaths}}
 	}
 	places := program.Planned(planned)
 	entry := slices.IndexFunc(places, func(p program.Place) bool { return p.Name == endpoints || p.Group == endpoints })
 	if t.isRoutingKeyword(endpoints) {
 		entry = slices.IndexFunc(places, func(p program.Place) bool { return !p.Auxiliary })
-	} else if err := in.CheckNode(endpoints); err != nil {
-		return []problem{problemAt("workload.endpoints", err, clusterPaths...)}
+	} else if err := cluster.CheckNode(endpoints); err != nil {
+		return []problem{problemAt("workload.endpoints", err, clusterFieldPaths...)}
 	} else if entry < 0 || (len(t.Groups) == 0 && !strings.HasPrefix(endpoints, "n")) {
-		names := slices.Sorted(slices.Values(append(in.Nodes.Groups(), in.Nodes.Example(0))))
+		names := slices.Sorted(slices.Values(append(cluster.Nodes.Groups(), cluster.Nodes.Example(0))))
 		known := slices.Concat(routingKeywords[:3], []string{plan.RouteRoundRobin}, slices.Compact(names))
 		msg := fmt.Sprintf("%q is not one of %s", endpoints, strings.Join(known, ", "))
-		return []problem{problemAt("workload.endpoints", unknownWord(msg, endpoints, known, ""), clusterPaths...)}
+		return []problem{problemAt("workload.endpoints", newUnknownWordProblem(msg, endpoints, known, ""), clusterFieldPaths...)}
 	}
 	if entry < 0 {
 		return nil // there are no replicas
@@ -213,11 +213,11 @@ func (s *Scenario) validateEndpoints() []problem {
 	builtIn := groupTarget.Program == nil && groupTarget.Kind != plan.ExecKind
 	switch {
 	case s.Workload.Kind == plan.HTTPKind:
-		return s.httpEndpointProblems(groupTarget)
+		return s.validateHTTPEndpoints(groupTarget)
 	case !builtIn && places[entry].Auxiliary && p.Port == 0:
 		return reject("set its port", "%s has no client port", endpoints)
 	case s.ClusterOnly || !s.Workload.Source().Adjustable:
-	case !builtIn && len(p.Client) == 0 && t.hasClient() && endpoints != selector.Client:
+	case !builtIn && len(p.Client) == 0 && t.hasClientProtocol() && endpoints != selector.Client:
 		// Only the selected proxy lacks a client protocol. That is valid, because a proxy uses the protocol of the
 		// replicas.
 	case !builtIn && len(p.Client) == 0 && places[entry].Auxiliary && p.Container == nil:
@@ -243,7 +243,7 @@ func (s *Scenario) validateEndpoints() []problem {
 func (t Target) selectorCluster() selector.Cluster { return t.toPlan().Cluster() }
 
 // clusterFieldPaths lists the paths of the scenario fields that determine the result of [Target.selectorCluster].
-var clusterPaths = []string{
+var clusterFieldPaths = []string{
 	"target.nodes", "target.groups", "target.config.shards", "target.downstream",
 	"target.leader",
 }

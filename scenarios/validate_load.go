@@ -13,7 +13,7 @@ import (
 
 // combinedLoadProblem returns a problem at the given field of load entry i. It is for errors that result from the
 // combination of that entry with other entries.
-func loadEntryProblem(i int, field, hint, format string, a ...any) []problem {
+func combinedLoadProblem(i int, field, hint, format string, a ...any) []problem {
 	return []problem{{
 		path: fmt.Sprintf("timeline.load[%d].%s", i, field), msg: fmt.Sprintf(format, a...), hint: hint,
 		dependsOn: []string{"timeline.load", "workload"},
@@ -23,7 +23,7 @@ func loadEntryProblem(i int, field, hint, format string, a ...any) []problem {
 // validateOverlappingLoad checks that the request rate stays within its limits where load entries overlap, in which
 // case their rate factors multiply. It checks only the times at which an entry starts or ends, because the rate peaks
 // at these times. Repetitions do not overlap.
-func (s *Scenario) overlapProblems() []problem {
+func (s *Scenario) validateOverlappingLoad() []problem {
 	entries := s.Timeline.Load
 	var order []int // indexes of the entries, in the order in which they apply
 	var edges []time.Duration
@@ -36,7 +36,7 @@ func (s *Scenario) overlapProblems() []problem {
 	for _, at := range slices.Compact(edges) {
 		rate := quantity.Rate{PerS: s.Workload.Load.Rate, OfMax: s.Workload.Load.OfMax}
 		var active []int
-		excess := func() bool { return rate.PerS > maxRate || rate.OfMax > maxPercentOfMax }
+		excess := func() bool { return rate.PerS > maxRate || rate.OfMax > maxPercentOfPeak }
 		// offenders lists the active entries, up to and including the entry after which the rate stays too high.
 		var offenders []int
 		var reached quantity.Rate
@@ -57,7 +57,7 @@ func (s *Scenario) overlapProblems() []problem {
 			}
 		}
 		if offenders != nil && len(active) > 1 {
-			return overlapProblem(offenders, reached)
+			return excessiveRateProblem(offenders, reached)
 		}
 	}
 	return nil
@@ -80,36 +80,36 @@ func (e *LoadEntry) peakRate(base quantity.Rate) quantity.Rate {
 
 // excessiveRateProblem returns the problem for the overlapping load entries with the given indexes, which together
 // reach a rate that is too high.
-func overlapProblem(entries []int, rate quantity.Rate) []problem {
+func excessiveRateProblem(entries []int, rate quantity.Rate) []problem {
 	last := entries[len(entries)-1]
 	var ids []string
 	for _, i := range entries[:len(entries)-1] {
-		ids = append(ids, loadID(i))
+		ids = append(ids, loadEntryID(i))
 	}
-	subject := loadID(last) + " makes"
+	subject := loadEntryID(last) + " makes"
 	if ids != nil {
-		subject = strings.Join(ids, ", ") + " and " + loadID(last) + " overlap and make"
+		subject = strings.Join(ids, ", ") + " and " + loadEntryID(last) + " overlap and make"
 	}
 	const hint = "factors of overlapping entries multiply; lower one, or write an absolute rate"
 	if rate.PerS > maxRate {
-		return loadEntryProblem(last, "rate", hint, "%s %s; at most %s",
+		return combinedLoadProblem(last, "rate", hint, "%s %s; at most %s",
 			subject, quantity.PerSecond(rate.PerS), quantity.PerSecond(maxRate))
 	}
-	return loadEntryProblem(last, "rate", hint, "%s %s of max; at most %d%%", subject, quantity.Percent(rate.OfMax),
-		maxPercentOfMax)
+	return combinedLoadProblem(last, "rate", hint, "%s %s of max; at most %d%%", subject, quantity.Percent(rate.OfMax),
+		maxPercentOfPeak)
 }
 
 // validateZipfTableSize limits the total size of the load generator's tables for Zipf distributions. Each distinct
 // exponent needs a table with one weight for each key.
-func (s *Scenario) zipfProblems() []problem {
+func (s *Scenario) validateZipfTableSize() []problem {
 	keys := s.Workload.Keys
-	base, _ := keys.distParams()
+	base, _ := keys.distributionParams()
 	seen := map[float64]bool{0: true, base: true}
 	for i, e := range s.Timeline.Load {
-		exponent, _ := e.Keys.distParams()
+		exponent, _ := e.Keys.distributionParams()
 		seen[exponent] = true
 		if tables := int64(len(seen) - 1); tables*keys.Count > workload.MaxKeys {
-			return loadEntryProblem(i, "keys", "use an exponent again, or lower workload.keys.count",
+			return combinedLoadProblem(i, "keys", "use an exponent again, or lower workload.keys.count",
 				"%d different zipf exponents over %d keys; at most %d", tables, keys.Count, workload.MaxKeys/keys.Count)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/workload"
 )
 
-func TestLimitsApplyToCombinedLoadEntries(t *testing.T) {
+func TestRateAndZipfLimitsApplyToAllLoadChangesTogether(t *testing.T) {
 	const burst = "{at: 0s, for: 2s, rate: 1000x},"
 	var exponents string
 	for i := range 11 {
@@ -31,7 +31,7 @@ func TestLimitsApplyToCombinedLoadEntries(t *testing.T) {
 	}
 }
 
-func TestSparseLoadHashesFewerOperations(t *testing.T) {
+func TestPlanWithAVeryLowRequestRateHashesFewerOperations(t *testing.T) {
 	s, err := Parse([]byte("version: 1\nname: a\nworkload: {load: {rate: 1/min}}\n"+
 		"timeline: {baseline: 1s, load: [{at: 0s, for: 10s, rate: 100/s}]}"), "a")
 	if err != nil {
@@ -46,7 +46,7 @@ func TestSparseLoadHashesFewerOperations(t *testing.T) {
 	}
 }
 
-func TestComposeRejectsCyclesAndUnboundedInput(t *testing.T) {
+func TestComposeFileWithCyclesOrUnboundedInputIsRejected(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for text, want := range map[string]string{
 		"services: {a: {env_file: .}}":                         "is not a file of at most",

@@ -17,7 +17,7 @@ import (
 type remedy []string
 
 // newRemedies returns a separate remedy for each of the candidate edits.
-func remediesOf(candidates ...string) (out []remedy) {
+func newRemedies(candidates ...string) (out []remedy) {
 	for _, c := range candidates {
 		out = append(out, remedy{c})
 	}
@@ -26,27 +26,29 @@ func remediesOf(candidates ...string) (out []remedy) {
 
 // longerDurationRemedy returns a remedy that sets the fault's "for" field to at least minLength, preferably to a round
 // duration.
-func longerFor(minLength time.Duration) (out remedy) {
+func longerDurationRemedy(minLength time.Duration) (out remedy) {
 	const s, m = time.Second, time.Minute
 	for _, d := range []time.Duration{2 * s, 5 * s, 10 * s, 20 * s, 30 * s, m, 2 * m, 5 * m, 15 * m, 30 * m, 60 * m} {
 		if d >= minLength {
 			out = append(out, "for: "+quantity.Duration(d))
 		}
 	}
-	return append(out, durationField("for", 2*minLength))
+	return append(out, formatDurationField("for", 2*minLength))
 }
 
-// durationField formats a duration field in YAML syntax, such as "for: 2s".
-func durationField(field string, d time.Duration) string { return field + ": " + quantity.Duration(d) }
+// formatDurationField formats a duration field in YAML syntax, such as "for: 2s".
+func formatDurationField(field string, d time.Duration) string {
+	return field + ": " + quantity.Duration(d)
+}
 
 // maxCombinedEdits is the maximum number of edits of a fault that one hint may combine.
-const maxCombinedChanges = 3
+const maxCombinedEdits = 3
 
 // validateWithRemedies returns all problems of a scenario whose defaults are filled in. For each problem of a fault, it
 // tries the candidate corrections, and puts the corrections that cause no new problem into the hint.
-func (s *Scenario) problems() []problem {
+func (s *Scenario) validateWithRemedies() []problem {
 	all := s.validate()
-	for n := range all[:min(len(all), maxErrors)] {
+	for n := range all[:min(len(all), maxPrintedErrors)] {
 		p := &all[n]
 		var i int
 		if _, err := fmt.Sscanf(p.path, "timeline.faults[%d]", &i); err != nil {
@@ -55,8 +57,8 @@ func (s *Scenario) problems() []problem {
 		others := slices.Delete(slices.Clone(all), n, n+1)
 		var offered []string
 		for _, r := range p.remedies {
-			if words := s.tryRemedy(i, r, others, maxCombinedChanges); words != "" && !slices.Contains(offered, words) {
-				offered = append(offered, words)
+			if edit := s.tryRemedy(i, r, others, maxCombinedEdits); edit != "" && !slices.Contains(offered, edit) {
+				offered = append(offered, edit)
 			}
 		}
 		if offered != nil {
@@ -69,37 +71,37 @@ func (s *Scenario) problems() []problem {
 // tryRemedy returns the first edit in r that, when applied to fault i, leaves the scenario with only the problems in
 // known. If every edit causes a new problem, it tries to combine an edit with a remedy for that new problem, using at
 // most maxEdits edits. It returns "" if nothing works.
-func (s *Scenario) tryRemedy(i int, r remedy, known []problem, changes int) string {
+func (s *Scenario) tryRemedy(i int, r remedy, known []problem, maxEdits int) string {
 	type attempt struct {
-		words   string
+		edit    string
 		changed *Scenario
 		next    problem
 	}
 	var failed []attempt
-	for _, words := range r {
+	for _, edit := range r {
 		changed := *s
 		changed.Timeline.Faults = slices.Clone(s.Timeline.Faults)
-		if !changed.Timeline.Faults[i].applyCandidate(words) {
+		if !changed.Timeline.Faults[i].applyEdit(edit) {
 			continue
 		}
-		left := slices.DeleteFunc(changed.validate(), func(p problem) bool {
+		newProblems := slices.DeleteFunc(changed.validate(), func(p problem) bool {
 			return slices.ContainsFunc(known, func(k problem) bool { return k.path == p.path && k.msg == p.msg })
 		})
-		if len(left) == 0 {
-			return words
+		if len(newProblems) == 0 {
+			return edit
 		}
-		failed = append(failed, attempt{words, &changed, left[0]})
+		failed = append(failed, attempt{edit, &changed, newProblems[0]})
 	}
 	// Try to combine only the first two failed edits, because the cost of the recursion grows exponentially.
 	for _, a := range failed[:min(len(failed), 2)] {
-		if changes == 1 || !isUnder(a.next.path, fmt.Sprintf("timeline.faults[%d]", i)) {
+		if maxEdits == 1 || !isDescendantPath(a.next.path, fmt.Sprintf("timeline.faults[%d]", i)) {
 			continue
 		}
-		field, _, _ := strings.Cut(strings.TrimPrefix(a.words, "no "), ":")
+		field, _, _ := strings.Cut(strings.TrimPrefix(a.edit, "no "), ":")
 		for _, next := range a.next.remedies {
-			more := a.changed.tryRemedy(i, next, known, changes-1)
+			more := a.changed.tryRemedy(i, next, known, maxEdits-1)
 			if more != "" && !strings.Contains(more, field+":") && !strings.Contains(more, "no "+field) {
-				return a.words + " and " + more
+				return a.edit + " and " + more
 			}
 		}
 	}
@@ -108,7 +110,7 @@ func (s *Scenario) tryRemedy(i int, r remedy, known []problem, changes int) stri
 
 // applyEdit applies one edit of a [remedy] to the fault, such as "for: 5s" or "no profile". It reports whether the
 // edit's values are valid.
-func (f *Fault) applyCandidate(words string) bool {
+func (f *Fault) applyEdit(edit string) bool {
 	k, _ := plan.KindNamed(f.Kind)
 	f.Params = f.Params.Clone()
 	if f.Params == nil {
@@ -118,7 +120,7 @@ func (f *Fault) applyCandidate(words string) bool {
 		p, _ := findParam(k, name)
 		delete(f.Params, p.Key())
 	}
-	if name, ok := strings.CutPrefix(words, "no "); ok {
+	if name, ok := strings.CutPrefix(edit, "no "); ok {
 		remove(name)
 		switch name {
 		case "profile":
@@ -128,16 +130,16 @@ func (f *Fault) applyCandidate(words string) bool {
 		}
 		return true
 	}
-	root, err := yamldoc.Parse("{" + words + "}")
+	root, err := yamldoc.Parse("{" + edit + "}")
 	if err != nil {
 		return false
 	}
 	d := &decoder{spans: map[string]sourceSpan{}}
 	for _, e := range root.Keys {
 		remove(e.Key)
-		at := faultKindSpec(k, f).field(e.Key)
+		at := faultKindSpec(k, f).findField(e.Key)
 		if at == nil {
-			at = faultSpec(f).field(e.Key)
+			at = faultSpec(f).findField(e.Key)
 		}
 		if at == nil {
 			return false

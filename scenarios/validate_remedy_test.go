@@ -15,7 +15,7 @@ import (
 
 // targetsOfEachKind returns a target in YAML for each target kind except compose. The exec target is a program with
 // minimal capabilities.
-func remedyTargets() (out []string) {
+func targetsOfEachKind() (out []string) {
 	for _, name := range target.Names() {
 		if name == "exec" {
 			name += ", nodes: 1, command: /bin/store, port: 7000, client: [/bin/client], ready: {command: /bin/true}"
@@ -28,28 +28,28 @@ func remedyTargets() (out []string) {
 }
 
 // An editableFault is a fault of the timeline, stored as the text of its YAML fields so that a test can edit them.
-type faultEntry struct {
+type editableFault struct {
 	kind   string
 	fields map[string]string
 }
 
 // hintEditRegexp matches one edit in a hint: either "no FIELD" or "FIELD: VALUE".
-var remedyField = regexp.MustCompile(`no (\w+)|(\w+): (\{[^}]*\}|"[^"]*"|every pair|[^ ,]+)`)
+var hintEditRegexp = regexp.MustCompile(`no (\w+)|(\w+): (\{[^}]*\}|"[^"]*"|every pair|[^ ,]+)`)
 
 // withEdits returns a copy of e with the edits that a user would make after reading hint.
-func (e faultEntry) withRemedy(words string) faultEntry {
+func (e editableFault) withEdits(hint string) editableFault {
 	fields := map[string]string{}
 	maps.Copy(fields, e.fields)
-	for _, m := range remedyField.FindAllStringSubmatch(words, -1) {
+	for _, m := range hintEditRegexp.FindAllStringSubmatch(hint, -1) {
 		if delete(fields, m[1]); m[2] != "" {
 			fields[m[2]] = m[3]
 		}
 	}
-	return faultEntry{e.kind, fields}
+	return editableFault{e.kind, fields}
 }
 
 // parseErrors parses a scenario that has the given target and the single fault e, and returns the errors.
-func (e faultEntry) parse(target string) Errors {
+func (e editableFault) parseErrors(target string) Errors {
 	outer, inner := []string{"at: 0s"}, []string{}
 	for _, name := range slices.Sorted(maps.Keys(e.fields)) {
 		if field := name + ": " + e.fields[name]; name == "for" || name == "profile" {
@@ -66,8 +66,8 @@ func (e faultEntry) parse(target string) Errors {
 }
 
 // The test checks that each alternative in the hint for a rejected fault makes the fault valid.
-func TestRemediesAreAccepted(t *testing.T) {
-	kv, exec := "{kind: kvserver}", remedyTargets()[slices.Index(target.Names(), "exec")]
+func TestEachSuggestedCorrectionMakesAnInvalidFaultValid(t *testing.T) {
+	kv, exec := "{kind: kvserver}", targetsOfEachKind()[slices.Index(target.Names(), "exec")]
 	for _, tt := range []struct{ target, kind, words string }{
 		{kv, "disk.delay", "on: n1, add: 30s"},
 		{kv, "disk.delay", "for: 2s, on: n1, add: 30s"},
@@ -104,14 +104,14 @@ func TestRemediesAreAccepted(t *testing.T) {
 		{"{kind: kvserver, config: {codec: json}}", "codec.switch", "for: 2s, on: n1"},
 		{"{kind: kvserver, config: {lock: lockfree-read}}", "lock.hold", "for: 2s, on: n1, add: 1ms, which: read"},
 	} {
-		refused := faultEntry{kind: tt.kind}.withRemedy(tt.words)
-		errs := refused.parse(tt.target)
+		refused := editableFault{kind: tt.kind}.withEdits(tt.words)
+		errs := refused.parseErrors(tt.target)
 		if len(errs) != 1 || !strings.HasPrefix(errs[0].Hint, "write ") {
 			t.Errorf("%s {%s}: want one refusal with a remedy, got: %v", tt.kind, tt.words, errs)
 			continue
 		}
 		for alternative := range strings.SplitSeq(errs[0].Hint, ", or ") {
-			if again := refused.withRemedy(alternative).parse(tt.target); again != nil {
+			if again := refused.withEdits(alternative).parseErrors(tt.target); again != nil {
 				t.Errorf("%s {%s}: %q is refused too: %v", tt.kind, tt.words, alternative, again)
 			}
 		}
@@ -119,8 +119,8 @@ func TestRemediesAreAccepted(t *testing.T) {
 }
 
 // exampleFault returns a valid fault of kind k on n1, built from the example values that hints give for missing fields.
-func exampleFault(k plan.Kind) faultEntry {
-	e := faultEntry{kind: k.Name}.withRemedy("for: 5s, on: n1")
+func exampleFault(k plan.Kind) editableFault {
+	e := editableFault{kind: k.Name}.withEdits("for: 5s, on: n1")
 	for _, p := range k.Params {
 		if p.Required || (len(k.OneOf) > 0 && p.Name == k.OneOf[0]) {
 			e.fields[p.Name] = paramExample(p)
@@ -131,13 +131,13 @@ func exampleFault(k plan.Kind) faultEntry {
 
 // The test checks that the error for a fault that the target does not support suggests other faults, and that the
 // target supports each suggested fault.
-func TestSuggestedFaultsAreAccepted(t *testing.T) {
-	for _, target := range remedyTargets() {
+func TestAlternativesSuggestedForAnUnsupportedFaultAreSupported(t *testing.T) {
+	for _, target := range targetsOfEachKind() {
 		for _, k := range plan.Kinds {
 			if k.Asks == "" || k.Emulated {
 				continue
 			}
-			errs := exampleFault(k).parse(target)
+			errs := exampleFault(k).parseErrors(target)
 			// Skip the faults that the target supports.
 			if errs == nil || (k.Name == "codec.switch" && strings.Contains(target, "kvserver")) {
 				continue
@@ -156,9 +156,9 @@ func TestSuggestedFaultsAreAccepted(t *testing.T) {
 				suggested++
 				e := exampleFault(other)
 				if other.Where != plan.OnNodes {
-					e = e.withRemedy("no on, from: client, to: n1")
+					e = e.withEdits("no on, from: client, to: n1")
 				}
-				if again := e.parse(target); again != nil {
+				if again := e.parseErrors(target); again != nil {
 					t.Errorf("%s on %s suggests %s: %v", k.Name, target, other.Name, again)
 				}
 			}
@@ -169,7 +169,7 @@ func TestSuggestedFaultsAreAccepted(t *testing.T) {
 	}
 }
 
-func TestJitterIsRefusedOnlyIfDelaysWouldBeNegative(t *testing.T) {
+func TestJitterIsRejectedOnlyIfDelaysWouldBeNegative(t *testing.T) {
 	for _, tt := range []struct {
 		kind, words string
 		ok          bool
@@ -181,16 +181,16 @@ func TestJitterIsRefusedOnlyIfDelaysWouldBeNegative(t *testing.T) {
 		{"net.delay", "from: n1, jitter: 6ms, dist: pareto", false},
 		{"net.delay", "from: n1, jitter: 4ms, dist: normal", false},
 	} {
-		e := faultEntry{kind: tt.kind}.withRemedy("for: 5s, add: 3ms, " + tt.words)
-		if errs := e.parse("{kind: etcd}"); (errs == nil) != tt.ok {
+		e := editableFault{kind: tt.kind}.withEdits("for: 5s, add: 3ms, " + tt.words)
+		if errs := e.parseErrors("{kind: etcd}"); (errs == nil) != tt.ok {
 			t.Errorf("%s {%s}: %v", tt.kind, tt.words, errs)
 		}
 	}
 }
 
-func TestNetworkJitterRemediesAreAccepted(t *testing.T) {
+func TestSuggestedCorrectionsForExcessiveNetworkJitterAreValid(t *testing.T) {
 	for _, fields := range []map[string]string{{"jitter": "1ms"}, {"profile": "az", "jitter": "4ms"}} {
-		parse := func(e faultEntry) error {
+		parse := func(e editableFault) error {
 			var words []string
 			for name, value := range e.fields {
 				words = append(words, name+": "+value)
@@ -198,13 +198,13 @@ func TestNetworkJitterRemediesAreAccepted(t *testing.T) {
 			_, err := Parse([]byte(smallScenario+"network: {"+strings.Join(words, ", ")+"}\n"), "x.yaml")
 			return err
 		}
-		refused := faultEntry{fields: fields}
+		refused := editableFault{fields: fields}
 		errs, ok := errors.AsType[Errors](parse(refused))
 		if !ok || errs[0].Hint == "" {
 			t.Fatalf("%v: %v", fields, errs)
 		}
 		for alternative := range strings.SplitSeq(errs[0].Hint, ", or ") {
-			if err := parse(refused.withRemedy(alternative)); err != nil {
+			if err := parse(refused.withEdits(alternative)); err != nil {
 				t.Errorf("%v with %s: %v", fields, alternative, err)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 // nodesAndNames returns the target's nodes, and all names that select nodes: node names, group names and "all".
-func (t Target) endpoints() (nodes []plan.Endpoint, names []string) {
+func (t Target) nodesAndNames() (nodes []plan.Endpoint, names []string) {
 	for _, p := range program.Planned(t.toPlan()) {
 		nodes = append(nodes, plan.Endpoint{Name: p.Name, Group: p.Group})
 		names = append(names, p.Name, p.Group)
@@ -25,22 +25,22 @@ func (t Target) endpoints() (nodes []plan.Endpoint, names []string) {
 
 // newUnknownNameProblem returns the problem for a name that is not in names. noun is what the name should refer to,
 // such as "node or group".
-func unknownNameProblem(path, what, name string, names []string) problem {
-	msg := fmt.Sprintf("there is no %s %q", what, name)
-	return problemAt(path, unknownWord(msg, name, names, "names: "+strings.Join(names, ", ")), clusterPaths...)
+func newUnknownNameProblem(path, noun, name string, names []string) problem {
+	msg := fmt.Sprintf("there is no %s %q", noun, name)
+	return problemAt(path, newUnknownWordProblem(msg, name, names, "names: "+strings.Join(names, ", ")), clusterFieldPaths...)
 }
 
-// resourceProblems checks target.resources, target.placement and the network's regions and delays.
-func (s *Scenario) resourceProblems() (out []problem) {
+// validateResources checks target.resources, target.placement and the network's regions and delays.
+func (s *Scenario) validateResources() (out []problem) {
 	t := s.Target
 	if !slices.Contains([]string{"", plan.PlacementAuto, plan.PlacementOff}, t.Placement) {
 		out = append(out, problem{path: "target.placement", msg: fmt.Sprintf("%q is not auto or off", t.Placement)})
 	}
-	_, names := t.endpoints()
+	_, names := t.nodesAndNames()
 	for _, name := range slices.Sorted(maps.Keys(t.Resources)) {
 		r := t.Resources[name]
 		if !slices.Contains(names, name) {
-			out = append(out, unknownNameProblem("target.resources.overrides."+name, "node or group", name, names))
+			out = append(out, newUnknownNameProblem("target.resources.overrides."+name, "node or group", name, names))
 		}
 		if r.CPU < 0 || min(r.MemoryBytes, int64(r.Latency), r.IOPS, r.Bandwidth, r.Files) < 0 {
 			out = append(out, problem{path: "target.resources", msg: "a resource of " + name + " is negative"})
@@ -54,7 +54,7 @@ func (s *Scenario) resourceProblems() (out []problem) {
 			})
 		}
 		for i, f := range s.Timeline.Faults {
-			if slices.Contains(loopProviders, f.Provider) {
+			if slices.Contains(loopDeviceProviders, f.Provider) {
 				out = append(out, problem{
 					path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind), hint: "write provider: fuse",
 					msg: f.Provider + " needs a loop device, but resources.disk needs slowfs",
@@ -62,16 +62,16 @@ func (s *Scenario) resourceProblems() (out []problem) {
 			}
 		}
 	}
-	return append(out, s.topologyProblems()...)
+	return append(out, s.validateTopology()...)
 }
 
 // validateTopology checks network.regions and network.delays against the target's nodes.
-func (s *Scenario) topologyProblems() (out []problem) {
+func (s *Scenario) validateTopology() (out []problem) {
 	top := s.Network.Topology
 	if top == nil {
 		return nil
 	}
-	ends, names := s.Target.endpoints()
+	ends, names := s.Target.nodesAndNames()
 	ends = append(ends, plan.Endpoint{Name: selector.Client})
 	names = append(names, selector.Client)
 	regions := slices.Sorted(maps.Keys(top.Regions))
@@ -87,7 +87,7 @@ func (s *Scenario) topologyProblems() (out []problem) {
 		}
 		for _, name := range top.Regions[region] {
 			if !slices.Contains(names, name) {
-				out = append(out, unknownNameProblem(path, "node or group", name, names))
+				out = append(out, newUnknownNameProblem(path, "node or group", name, names))
 			}
 		}
 		for _, e := range ends {
@@ -112,7 +112,7 @@ func (s *Scenario) topologyProblems() (out []problem) {
 		before := len(out)
 		for _, name := range slices.Concat(d.Between, d.From, d.To) {
 			if !slices.Contains(names, name) {
-				out = append(out, unknownNameProblem(path, "node, group or region", name, names))
+				out = append(out, newUnknownNameProblem(path, "node, group or region", name, names))
 			}
 		}
 		out = append(out, checkTimeRange(path, d.Delay, time.Minute)...)
@@ -121,13 +121,13 @@ func (s *Scenario) topologyProblems() (out []problem) {
 			out = append(out, problem{path: path, msg: "set either between, or from and to", dependsOn: []string{path}})
 		case d.Jitter < 0 || d.Jitter > max(d.Delay, 0):
 			out = append(out, problem{
-				path: path + ".jitter", hint: "write " + durationField("jitter", d.Delay), dependsOn: []string{path},
+				path: path + ".jitter", hint: "write " + formatDurationField("jitter", d.Delay), dependsOn: []string{path},
 				msg: fmt.Sprintf("%s is out of range (0s to the one-way delay)", quantity.Duration(d.Jitter)),
 			})
 		case len(out) == before && !applies[i]:
 			out = append(out, problem{
 				path: path, msg: "the entry applies to no link", dependsOn: append([]string{"network"},
-					clusterPaths...),
+					clusterFieldPaths...),
 				hint: "name two different endpoints; a later entry replaces an earlier one, so put general ones first",
 			})
 		}

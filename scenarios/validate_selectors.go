@@ -11,26 +11,26 @@ import (
 
 // validateSelectors checks the fault's node selectors, such as on, from and to, against the cluster. It also checks
 // that follow: role is used only with a selector that names a role.
-func (f *Fault) validateSelectors(k plan.Kind, in selector.Cluster) (out []problem) {
+func (f *Fault) validateSelectors(k plan.Kind, cluster selector.Cluster) (out []problem) {
 	report := func(name string, err error) {
 		if err != nil {
-			out = append(out, problemAt(joinPath(k.Name, name), err, clusterPaths...))
+			out = append(out, problemAt(joinPath(k.Name, name), err, clusterFieldPaths...))
 		}
 	}
 	if k.Where == plan.OnNodes {
 		if f.On == "" {
 			out = append(out, problem{
 				path: joinPath(k.Name, "on"), msg: k.Name + " requires on",
-				remedies: []remedy{{"on: leader", "on: " + in.Nodes.Example(0)}},
+				remedies: []remedy{{"on: leader", "on: " + cluster.Nodes.Example(0)}},
 			})
 		} else {
-			report("on", selector.Parse(f.On).Check(in))
+			report("on", selector.Parse(f.On).Check(cluster))
 		}
 		if f.From+f.To+f.Split+f.Plane != "" {
 			out = append(out, problem{path: k.Name, msg: k.Name + " does not take from, to, split or plane"})
 		}
 	} else {
-		for _, p := range f.validateLinks(k, in) {
+		for _, p := range f.validateLinks(k, cluster) {
 			p.path = strings.TrimSuffix(joinPath(k.Name, p.path), ".")
 			out = append(out, p)
 		}
@@ -61,7 +61,7 @@ func (f *Fault) mayNameRole() bool {
 
 // validateLinks checks the fields from, to, split and plane of a network fault. The paths of the returned problems are
 // relative to the YAML mapping under the kind's name.
-func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) {
+func (f *Fault) validateLinks(k plan.Kind, cluster selector.Cluster) (out []problem) {
 	if f.On != "" {
 		out = append(out, problem{path: "", msg: k.Name + " requires on", hint: "write from: and to:"})
 	}
@@ -71,7 +71,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 	isolate := f.Params.String("isolate")
 	bridge := f.Params.String("bridge")
 	if k.Where == plan.Cut && isolate+bridge != "" {
-		return append(out, f.validatePartition(isolate, bridge, in)...)
+		return append(out, f.validatePartition(isolate, bridge, cluster)...)
 	}
 	if f.Split != "" {
 		if k.Where != plan.Cut {
@@ -83,14 +83,14 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 				msg:  "split cannot be combined with from or to: it names both sides; remove one",
 			})
 		}
-		if err := selector.ParseSplit(f.Split).Check(in); err != nil {
-			out = append(out, problemAt("split", err, clusterPaths...))
+		if err := selector.ParseSplit(f.Split).Check(cluster); err != nil {
+			out = append(out, problemAt("split", err, clusterFieldPaths...))
 		}
 		return out
 	}
 	if f.From+f.To == "" {
-		first := in.Nodes.Example(0)
-		pair := "from: " + first + ", to: " + in.Nodes.Example(1)
+		first := cluster.Nodes.Example(0)
+		pair := "from: " + first + ", to: " + cluster.Nodes.Example(1)
 		remedies := []remedy{
 			{"from: leader, to: followers", pair, "from: client, to: " + first}, {"from: every pair"},
 		}
@@ -111,13 +111,13 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 		if side.Text == "" {
 			continue
 		}
-		if err := side.Check(in, selector.Client, selector.EveryPair); err != nil {
-			out = append(out, problemAt(side.name, err, clusterPaths...))
+		if err := side.Check(cluster, selector.Client, selector.EveryPair); err != nil {
+			out = append(out, problemAt(side.name, err, clusterFieldPaths...))
 		} else if side.Has(selector.Client) && !side.Is(selector.Client) {
 			out = append(out, problem{path: side.name, msg: "client cannot be combined with nodes in from or to"})
 		}
 	}
-	from, to := senders.Sole(in.Replicas()), receivers.Sole(in.Replicas())
+	from, to := senders.Sole(cluster.Replicas()), receivers.Sole(cluster.Replicas())
 	switch {
 	case f.Plane == "client" && (f.From == "" || from.Name == selector.Client) &&
 		(f.To == "" || to.Name == selector.Client):
@@ -145,7 +145,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to itself", from.Name)})
 	}
 	isClientOrCache := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
-	if in.Replicas() == 1 && len(in.Nodes.Groups()) < 2 && !isClientOrCache(from) && !isClientOrCache(to) &&
+	if cluster.Replicas() == 1 && len(cluster.Nodes.Groups()) < 2 && !isClientOrCache(from) && !isClientOrCache(to) &&
 		(f.Plane == "" || f.Plane == "peer") && out == nil {
 		out = append(out, problem{
 			path: "", msg: "a single node has no peer links",
@@ -156,7 +156,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 }
 
 // validatePartition checks the isolate and bridge parameters of a partition.
-func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (out []problem) {
+func (f *Fault) validatePartition(isolate, bridge string, cluster selector.Cluster) (out []problem) {
 	shape := "isolate"
 	words := isolate
 	if isolate == "" {
@@ -182,26 +182,26 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 			continue
 		}
 		words := selector.Parse(s.words)
-		if err := words.Check(in); err != nil {
-			out = append(out, problemAt(s.name, err, clusterPaths...))
+		if err := words.Check(cluster); err != nil {
+			out = append(out, problemAt(s.name, err, clusterFieldPaths...))
 		} else if words.Is(selector.All) && !withClient {
 			out = append(out, problem{path: s.name, msg: s.name + ": all leaves no node on the other side"})
 		}
 	}
-	groups := 1 // minSides is the number of sides of the partition that the unselected nodes must form.
+	minSides := 1 // minSides is the number of sides of the partition that the unselected nodes must form.
 	switch {
 	case bridge != "":
-		groups = 2
+		minSides = 2
 	case withClient:
-		groups = 0
+		minSides = 0
 	}
-	if out == nil && len(in.Nodes.Groups()) < 2 && in.Replicas()-selector.Parse(words).Least(in.Replicas()) < groups {
+	if out == nil && len(cluster.Nodes.Groups()) < 2 && cluster.Replicas()-selector.Parse(words).Least(cluster.Replicas()) < minSides {
 		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes does not leave two groups",
-			shape, words, in.Replicas()), hint: "increase target.nodes", dependsOn: []string{"target.nodes"}})
+			shape, words, cluster.Replicas()), hint: "increase target.nodes", dependsOn: []string{"target.nodes"}})
 	}
 	if f.Split != "" {
-		if err := selector.ParseSplit(f.Split).Check(in); err != nil {
-			out = append(out, problemAt("split", err, clusterPaths...))
+		if err := selector.ParseSplit(f.Split).Check(cluster); err != nil {
+			out = append(out, problemAt("split", err, clusterFieldPaths...))
 		}
 	}
 	return out

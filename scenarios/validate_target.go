@@ -13,11 +13,11 @@ import (
 	"brownout/internal/target/program"
 )
 
-// problems validates the target and its settings.
-func (t *Target) problems() (out []problem) {
+// validate validates the target and its settings.
+func (t *Target) validate() (out []problem) {
 	k, ok := target.Named(t.Kind)
 	if !ok {
-		return []problem{problemAt("target.kind", validateTarget(t.Kind))}
+		return []problem{problemAt("target.kind", validateTargetKind(t.Kind))}
 	}
 	if t.Nodes < 1 || t.Nodes > maxNodes {
 		out = append(out, problem{
@@ -32,7 +32,7 @@ func (t *Target) problems() (out []problem) {
 	out = append(out, validateConfig(k, t.Config)...)
 	out = append(out, t.validateProgram()...)
 	out = append(out, t.validateGroups()...)
-	out = slices.Concat(out, t.validateAuthAndTLS(k), t.validateRestarts(), t.validateShards(k))
+	out = slices.Concat(out, t.validateAuthAndTLS(k), t.validateRestartPolicies(), t.validateShards(k))
 	if t.Downstream != nil && k.Cache == nil {
 		return append(out, problem{
 			path: "target.downstream", msg: k.Name + " cannot write through to a cache",
@@ -52,7 +52,7 @@ func (t *Target) validateProgram() []problem {
 		return mistakesToProblems("target.",
 			program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))
 	}
-	if t.Program == nil || slices.ContainsFunc(t.Groups, isService) {
+	if t.Program == nil || slices.ContainsFunc(t.Groups, isComposeService) {
 		return nil
 	}
 	hint := "write kind: exec"

@@ -17,26 +17,26 @@ import (
 
 // variableReferenceRegexp matches the references ${secret:NAME}, ${NAME}, ${NAME:-default}, ${NAME-default} and
 // ${NAME:?message}. It also matches the escape $${, and any other ${ so that it can be reported as invalid.
-var referencePattern = sync.OnceValue(func() *regexp.Regexp {
+var variableReferenceRegexp = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\$\$\{(?:secret:)?|\$\{(?:(secret:)?([A-Za-z_]\w*)(?:(:?[-?])([^{}]*))?\})?`)
 })
 
 // expandVariables replaces the references to environment variables in text. A variable's value is never parsed as YAML
 // or expanded again.
 func expandVariables(text string) (string, error) {
-	out, _, err := expandSelected(text, func(string) bool { return true })
+	out, _, err := expandSelectedVariables(text, func(string) bool { return true })
 	return out, err
 }
 
 // expandSelectedVariables is like [expandVariables], but replaces only the references for which wanted returns true. It
 // also returns the variables that it expanded.
-func expandSelected(text string, wanted func(reference string) bool) (out string, used []yamldoc.Variable, err error) {
+func expandSelectedVariables(text string, wanted func(reference string) bool) (out string, used []yamldoc.Variable, err error) {
 	size := 0
-	out = referencePattern().ReplaceAllStringFunc(text, func(whole string) string {
+	out = variableReferenceRegexp().ReplaceAllStringFunc(text, func(whole string) string {
 		if !wanted(whole) || size > yamldoc.MaxBytes {
 			return whole
 		}
-		m := referencePattern().FindStringSubmatch(whole)
+		m := variableReferenceRegexp().FindStringSubmatch(whole)
 		name := m[2]
 		operator := m[3]
 		operand := m[4]
@@ -77,8 +77,8 @@ func expandSelected(text string, wanted func(reference string) bool) (out string
 
 // isExemptFromExpansion reports whether ${NAME} is left unexpanded in the value at path, because the text may be meant
 // for a shell or for the target. path has no list indexes.
-func keepsReferences(path, value string) bool {
-	path = stripGroup(strings.TrimPrefix(path, "vary."))
+func isExemptFromExpansion(path, value string) bool {
+	path = stripGroupFromPath(strings.TrimPrefix(path, "vary."))
 	if path == "target.setup" || (strings.HasPrefix(path, "target.setup") && strings.HasSuffix(path, ".command")) {
 		return true
 	}
@@ -86,7 +86,7 @@ func keepsReferences(path, value string) bool {
 		return true
 	}
 	for _, f := range programFields(new(Target)) {
-		if top := "target." + f.name; path == top || isUnder(path, top) {
+		if top := "target." + f.name; path == top || isDescendantPath(path, top) {
 			if slices.Contains([]string{"port", "guarantees", "tmp_size", "shm_size"}, f.name) {
 				break
 			}
@@ -101,32 +101,32 @@ func keepsReferences(path, value string) bool {
 		}
 	}
 	return strings.HasSuffix(path, ".column") || strings.HasSuffix(path, ".trace_name") ||
-		keyReference().MatchString(value)
+		keyWithReferenceRegexp().MatchString(value)
 }
 
 // keyWithReferenceRegexp matches a node selector such as "leader of key ${X}", in which a key's name contains ${.
-var keyReference = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^$]*\sof\s+key\s[^,|]*\$\{`) })
+var keyWithReferenceRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^$]*\sof\s+key\s[^,|]*\$\{`) })
 
 // forEachScalar calls visit for every scalar at or below n. The path that it passes to visit has no list indexes.
-func eachScalar(n *yamldoc.Node, path string, visit func(n *yamldoc.Node, path string)) {
+func forEachScalar(n *yamldoc.Node, path string, visit func(n *yamldoc.Node, path string)) {
 	if n.Kind == yamldoc.Scalar {
 		visit(n, path)
 	}
 	for _, item := range n.Items {
-		eachScalar(item, path, visit)
+		forEachScalar(item, path, visit)
 	}
 	for _, e := range n.Keys {
-		eachScalar(e.Value, joinPath(path, e.Key), visit)
+		forEachScalar(e.Value, joinPath(path, e.Key), visit)
 	}
 }
 
 // substituteVariables expands the variable references of the whole document.
 func (doc *document) substituteVariables() (errs Errors) {
-	eachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
+	forEachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
 		if !strings.Contains(n.Text, "${") {
 			return
 		}
-		onlySecrets := keepsReferences(path, n.Text)
+		onlySecrets := isExemptFromExpansion(path, n.Text)
 		if onlySecrets && !strings.Contains(n.Text, yamldoc.SecretPrefix) {
 			return
 		}
@@ -135,10 +135,10 @@ func (doc *document) substituteVariables() (errs Errors) {
 				(!doc.analysisOnly || strings.HasPrefix(reference, "$$"))
 		}
 		var err error
-		if n.Text, n.Variables, err = expandSelected(n.Text, wanted); err != nil {
+		if n.Text, n.Variables, err = expandSelectedVariables(n.Text, wanted); err != nil {
 			errs = append(errs, doc.errorAt(n, err))
 		}
-		doc.treeDiffers = true
+		doc.treeDiffersFromText = true
 		doc.hasExternalInput = true
 	})
 	return errs

@@ -54,14 +54,14 @@ func httpFields(w *Workload) []field {
 	}
 	requests := &spec{
 		doc: "http: the requests to send (default: GET /)", maxItems: maxRequests,
-		item: func(int) *spec {
+		itemSpec: func(int) *spec {
 			h().Requests = append(h().Requests, Request{})
 			return requestSpec(&h().Requests[len(h().Requests)-1])
 		},
 	}
 	scheme := &spec{
 		doc: "http: protocol of the requests (default: https if target.tls is set)",
-		leaf: &leaf{
+		scalar: &scalarSpec{
 			example: "http", enum: []string{"http", "https"},
 			set: func(v string) error { h().Scheme = v; return nil },
 		},
@@ -102,7 +102,7 @@ func requestSpec(r *Request) *spec {
 			{"headers", false, stringMapSpec("headers, beside workload.headers", func() *map[string]string { return &r.Headers })},
 			{"body", false, parsedSpec("body; one that starts with { or [ is sent as application/json", "text", "", &r.Body,
 				func(t string) (string, error) { return t, nil })},
-			{"status", false, oneOrMoreSpec("status codes and classes that count as success (default: 2xx and 3xx)", "2xx",
+			{"status", false, stringOrListSpec("status codes and classes that count as success (default: 2xx and 3xx)", "2xx",
 				func() *[]string { return &r.Status })},
 		},
 	}
@@ -110,7 +110,7 @@ func requestSpec(r *Request) *spec {
 
 // inferHTTPKind sets the workload's kind to http if the file has workload.requests and no workload.command. It runs
 // before the file is decoded, because the kind determines which operation names are valid in workload.mix.
-func (w *Workload) presetKind(root *yamldoc.Node) {
+func (w *Workload) inferHTTPKind(root *yamldoc.Node) {
 	if root.Find("workload.requests") != nil && root.Find("workload.command") == nil {
 		w.Kind = plan.HTTPKind
 	}
@@ -118,7 +118,7 @@ func (w *Workload) presetKind(root *yamldoc.Node) {
 
 // catalogEntry looks up the workload's kind in package catalog. The result lists the operations of the workload.
 func (w *Workload) catalogEntry() (catalog.Workload, error) {
-	return catalog.For(plan.Load{Kind: w.Kind, HTTP: w.httpLoad()})
+	return catalog.For(plan.Load{Kind: w.Kind, HTTP: w.planHTTPLoad()})
 }
 
 // requests returns the requests of an HTTP load. The default is a single GET /.
@@ -131,7 +131,7 @@ func (w *Workload) requests() []Request {
 
 // planHTTPLoad returns the plan form of an HTTP load, with its defaults. It returns nil if the workload's kind is not
 // http.
-func (w *Workload) httpLoad() *plan.HTTPLoad {
+func (w *Workload) planHTTPLoad() *plan.HTTPLoad {
 	if w.Kind != plan.HTTPKind {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (r Request) toPlan(shared map[string]string) plan.HTTPRequest {
 		p.Method = http.MethodPost
 	}
 	p.Method = strings.ToUpper(cmp.Or(r.Method, p.Method))
-	p.Name = strings.ToLower(cmp.Or(r.Name, requestName(p.Method, p.Path)))
+	p.Name = strings.ToLower(cmp.Or(r.Name, defaultRequestName(p.Method, p.Path)))
 	maps.Copy(p.Headers, shared)
 	for own := range r.Headers {
 		maps.DeleteFunc(p.Headers, func(name, _ string) bool { return strings.EqualFold(name, own) })
@@ -166,9 +166,9 @@ func (r Request) toPlan(shared map[string]string) plan.HTTPRequest {
 	return p
 }
 
-// requestName returns the default name of a request, such as GET_items_key for GET /items/{key}?page=1. The caller
+// defaultRequestName returns the default name of a request, such as GET_items_key for GET /items/{key}?page=1. The caller
 // converts it to lower case.
-func requestName(method, path string) string {
+func defaultRequestName(method, path string) string {
 	path, _, _ = strings.Cut(path, "?")
 	words := strings.FieldsFunc(path, func(r rune) bool {
 		return r > unicode.MaxASCII || (!unicode.IsLetter(r) && !unicode.IsDigit(r))
@@ -177,7 +177,7 @@ func requestName(method, path string) string {
 }
 
 // weightOrDefault returns the request's weight, or 1 if the weight is not set.
-func (r Request) weight() float64 { return *cmp.Or(r.Weight, new(1.0)) }
+func (r Request) weightOrDefault() float64 { return *cmp.Or(r.Weight, new(1.0)) }
 
 // withHTTPDefaults returns s with the defaults of an HTTP load filled in. It derives the operation mix from the weights
 // of the requests, and spreads the clients over all nodes if the target has no leader.
@@ -194,16 +194,16 @@ func (s Scenario) withHTTPDefaults() Scenario {
 	}
 	var sum float64
 	for _, r := range w.requests() {
-		sum += r.weight()
+		sum += r.weightOrDefault()
 	}
 	for _, r := range w.requests() {
-		w.Mix = append(w.Mix, plan.Share{Kind: r.toPlan(nil).Name, P: r.weight() / cmp.Or(sum, 1)})
+		w.Mix = append(w.Mix, plan.Share{Kind: r.toPlan(nil).Name, P: r.weightOrDefault() / cmp.Or(sum, 1)})
 	}
 	return s
 }
 
-// httpProblems validates the requests of an HTTP load.
-func (w *Workload) httpProblems() (out []problem) {
+// validateHTTP validates the requests of an HTTP load.
+func (w *Workload) validateHTTP() (out []problem) {
 	if w.Kind != plan.HTTPKind {
 		if w.HTTP == nil {
 			return nil
@@ -226,7 +226,7 @@ func (w *Workload) httpProblems() (out []problem) {
 		p := r.toPlan(nil)
 		out = append(out, mistakesToProblems(path, httpload.Check(p))...)
 		switch {
-		case !validEntryName().MatchString(p.Name):
+		case !entryNameRegexp().MatchString(p.Name):
 			add("name", "write name: checkout", "invalid name %q; use a letter and at most 31 of a-z, 0-9, _ and -",
 				p.Name)
 		case isReservedOperation(history.Kind(p.Name)):
@@ -234,11 +234,11 @@ func (w *Workload) httpProblems() (out []problem) {
 		case slices.Contains(names, p.Name):
 			add("name", "give each request its own name", "two requests are called %s", p.Name)
 		}
-		if !(r.weight() >= 0 && r.weight() <= maxWeight) {
-			add("weight", "write weight: 3", "weight %v is out of range (0 to %.0f)", r.weight(), maxWeight)
+		if !(r.weightOrDefault() >= 0 && r.weightOrDefault() <= maxWeight) {
+			add("weight", "write weight: 3", "weight %v is out of range (0 to %.0f)", r.weightOrDefault(), maxWeight)
 		}
 		names = append(names, p.Name)
-		sum += r.weight()
+		sum += r.weightOrDefault()
 	}
 	if sum == 0 && out == nil {
 		return []problem{{path: "workload.requests", msg: "every weight is 0", hint: "give a request weight: 1"}}
@@ -254,8 +254,8 @@ func isReservedOperation(name history.Kind) bool {
 
 // validateHTTPEndpoints checks that the nodes that workload.endpoints selects can serve an HTTP load. groupTarget is
 // the target as it applies to those nodes.
-func (s *Scenario) httpEndpointProblems(groupTarget plan.Target) []problem {
-	load := s.Workload.httpLoad()
+func (s *Scenario) validateHTTPEndpoints(groupTarget plan.Target) []problem {
+	load := s.Workload.planHTTPLoad()
 	p := problem{path: "workload.endpoints", dependsOn: []string{"target"}}
 	switch {
 	case groupTarget.Program == nil && groupTarget.Kind != plan.ExecKind:

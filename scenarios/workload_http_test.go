@@ -12,7 +12,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestHTTPRequestsBecomeOperations(t *testing.T) {
+func TestHTTPRequestsResolveToWeightedOperations(t *testing.T) {
 	s, err := Parse([]byte(`version: 1
 name: shop
 target: {kind: exec, nodes: 1, command: server, port: 80}
@@ -48,7 +48,7 @@ expect: ["p99(checkout) in baseline < 1s"]
 	}
 }
 
-func TestInvalidHTTPLoadIsRejected(t *testing.T) {
+func TestInvalidHTTPWorkloadIsRejected(t *testing.T) {
 	const load = "workload:\n  requests:\n    - {name: home, path: /}\n"
 	for text, want := range map[string]string{ // each case has its error on the last line
 		load + "    - {path: 'http://shop/'}":           "does not start with /",

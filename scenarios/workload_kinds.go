@@ -16,14 +16,14 @@ import (
 
 // workloadKindFields returns the YAML fields of a workload that only some workload kinds have, such as watchers.
 func workloadKindFields(w *Workload) (fields []field) {
-	for _, row := range catalog.Workloads {
-		for _, s := range row.Settings {
-			doc := fmt.Sprintf("%s: %s (default %s)", row.Name, s.Doc, s.Default)
+	for _, workloadKind := range catalog.Workloads {
+		for _, s := range workloadKind.Settings {
+			doc := fmt.Sprintf("%s: %s (default %s)", workloadKind.Name, s.Doc, s.Default)
 			if i := slices.IndexFunc(fields, func(f field) bool { return f.name == s.Name }); i >= 0 {
 				fields[i].spec.doc += "; " + doc
 				continue
 			}
-			l := &leaf{example: s.Default, set: func(t string) error {
+			l := &scalarSpec{example: s.Default, set: func(t string) error {
 				if w.Settings == nil {
 					w.Settings = map[string]string{}
 				}
@@ -43,36 +43,36 @@ func workloadKindFields(w *Workload) (fields []field) {
 			case catalog.Percent:
 				l.pattern = percentPattern
 			}
-			fields = append(fields, field{s.Name, false, &spec{doc: doc, leaf: l}})
+			fields = append(fields, field{s.Name, false, &spec{doc: doc, scalar: l}})
 		}
 	}
 	return fields
 }
 
-// workloadKindProblems validates the settings of the workload's kind, and checks that the target's client supports that
+// validateWorkloadKind validates the settings of the workload's kind, and checks that the target's client supports that
 // kind.
-func (s *Scenario) workloadKindProblems() (out []problem) {
+func (s *Scenario) validateWorkloadKind() (out []problem) {
 	w := s.Workload
-	row, err := catalog.Named(w.Kind)
+	workloadKind, err := catalog.Named(w.Kind)
 	if err != nil {
 		return nil // Workload.validate reports the unknown kind
 	}
 	for _, name := range slices.Sorted(maps.Keys(w.Settings)) {
-		out = append(out, settingProblems(row, name, w.Settings[name])...)
+		out = append(out, validateWorkloadSetting(workloadKind, name, w.Settings[name])...)
 	}
-	out = append(out, s.unkeyedProblems()...)
+	out = append(out, s.validateKeylessExpectations()...)
 	if s.ClusterOnly || !w.Source().Adjustable {
 		return out
 	}
-	if w.Keys.Preload && !slices.Contains(row.Ops, string(history.Put)) {
-		out = append(out, problem{path: "workload.keys.preload", msg: "the workload " + row.Name + " has no preload"})
+	if w.Keys.Preload && !slices.Contains(workloadKind.Ops, string(history.Put)) {
+		out = append(out, problem{path: "workload.keys.preload", msg: "the workload " + workloadKind.Name + " has no preload"})
 	}
 	if w.Kind == plan.HTTPKind {
 		return out // validateHTTPEndpoints checks that the target supports an HTTP load
 	}
-	k, known := target.Named(s.Target.protocol())
+	k, known := target.Named(s.Target.clientProtocol())
 	workloads := append([]string{catalog.Default}, k.Workloads...)
-	if p := plan.ProtocolOf(s.Target.protocol()); !known && p.Workloads != nil {
+	if p := plan.ProtocolOf(s.Target.clientProtocol()); !known && p.Workloads != nil {
 		k.Name = p.Name
 		workloads = p.Workloads
 	}
@@ -80,17 +80,17 @@ func (s *Scenario) workloadKindProblems() (out []problem) {
 	if k.Name == "" || k.Name == program.Kind.Name {
 		return out
 	}
-	if !slices.Contains(workloads, row.Name) {
+	if !slices.Contains(workloads, workloadKind.Name) {
 		hint := supportedByHint(func(d target.Def) []string { return d.Workloads }, w.Kind)
 		if !known {
 			hint = "write workload.kind: " + strings.Join(workloads, " or ")
 		}
 		return append(out, problem{
-			path: "workload.kind", msg: fmt.Sprintf("%s does not support the workload %s", k.Name, row.Name),
+			path: "workload.kind", msg: fmt.Sprintf("%s does not support the workload %s", k.Name, workloadKind.Name),
 			hint: hint, dependsOn: []string{"target"},
 		})
 	}
-	for _, op := range row.Optional {
+	for _, op := range workloadKind.Optional {
 		if s.sendsOperation(op) && !slices.Contains(k.Operations, op) {
 			out = append(out, problem{
 				path: "workload.mix." + op, msg: fmt.Sprintf("%s does not support the operation %s", k.Name, op),
@@ -104,7 +104,7 @@ func (s *Scenario) workloadKindProblems() (out []problem) {
 
 // validateKeylessExpectations rejects expectations about linearizability and durability if the load records no keys and
 // values.
-func (s *Scenario) unkeyedProblems() (out []problem) {
+func (s *Scenario) validateKeylessExpectations() (out []problem) {
 	source := s.Workload.Source()
 	if source.Keyed {
 		return nil
@@ -114,8 +114,8 @@ func (s *Scenario) unkeyedProblems() (out []problem) {
 		why = "an HTTP load: it checks status codes, not data"
 	}
 	for i, e := range s.Expect {
-		sentence, err := expect.Parse(e.Text)
-		if err == nil && (sentence.Check == expect.Linearizable || sentence.Check == expect.Durable) {
+		expectation, err := expect.Parse(e.Text)
+		if err == nil && (expectation.Check == expect.Linearizable || expectation.Check == expect.Durable) {
 			out = append(out, problem{
 				path: fmt.Sprintf("expect[%d]", i),
 				msg:  "consistency and durability are not checked with " + why,
@@ -127,11 +127,11 @@ func (s *Scenario) unkeyedProblems() (out []problem) {
 }
 
 // validateWorkloadSetting checks that the workload kind has a setting called name, and that value is valid for it.
-func settingProblems(row catalog.Workload, name, value string) []problem {
+func validateWorkloadSetting(workloadKind catalog.Workload, name, value string) []problem {
 	path := "workload." + name
 	named := func(s catalog.Setting) bool { return s.Name == name }
-	if i := slices.IndexFunc(row.Settings, named); i >= 0 {
-		if _, err := row.Settings[i].Canonical(value); err != nil {
+	if i := slices.IndexFunc(workloadKind.Settings, named); i >= 0 {
+		if _, err := workloadKind.Settings[i].Canonical(value); err != nil {
 			p := problemAt(path, err)
 			if name == catalog.Isolation {
 				p.hint = "name the SQL level to ask for here, and a level to judge by, such as snapshot isolation, in expect"
@@ -140,7 +140,7 @@ func settingProblems(row catalog.Workload, name, value string) []problem {
 		}
 		return nil
 	}
-	p := problem{path: path, msg: fmt.Sprintf("the workload %s has no setting %s", row.Name, name)}
+	p := problem{path: path, msg: fmt.Sprintf("the workload %s has no setting %s", workloadKind.Name, name)}
 	for _, other := range catalog.Workloads {
 		if slices.ContainsFunc(other.Settings, named) {
 			p.hint = "remove it, or write workload.kind: " + other.Name
@@ -169,7 +169,7 @@ func supportedByHint(list func(target.Def) []string, name string) string {
 
 // clientProtocol returns the name of the built-in client that sends the operations, which is a target kind or a
 // protocol. It returns "exec" if a user's client program sends them.
-func (t *Target) protocol() string {
+func (t *Target) clientProtocol() string {
 	if all := t.replicaPrograms(); len(all) > 0 {
 		if c := all[0].Client; len(c) == 1 && slices.Contains(program.Protocols, c[0]) {
 			return c[0]
@@ -183,7 +183,7 @@ func (t *Target) protocol() string {
 func (s *Scenario) CheckWorkload() error {
 	loaded := *s
 	loaded.ClusterOnly = false
-	for _, p := range loaded.workloadKindProblems() {
+	for _, p := range loaded.validateWorkloadKind() {
 		if p.path == "workload.kind" {
 			return &Error{File: s.File, Path: p.path, Msg: p.path + ": " + p.msg, Hint: p.hint}
 		}

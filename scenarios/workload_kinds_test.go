@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestWorkloadKindsAreValidatedAtTheirLine(t *testing.T) {
+func TestUnsupportedOrInvalidWorkloadIsRejectedWithItsLineNumber(t *testing.T) {
 	const program = "{kind: exec, command: ./store, port: 7000, client: "
 	for _, tt := range []struct{ target, workload, want string }{
 		{"{kind: etcd}", "{kind: watch, watchers: 2, stall: 1s}", ""},
