@@ -28,9 +28,9 @@ func (v Variable) Reference() string {
 // ${RATE:-500/s}. Before lexing, each such character is therefore replaced by a Unicode noncharacter, which preserves
 // all column numbers.
 var (
-	referencePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[A-Za-z_][^{}"'#\\\n]*\}`) })
-	masker           = strings.NewReplacer("{", "\ufdd0", "}", "\ufdd1", ",", "\ufdd2", ":", "\ufdd3")
-	unmasker         = strings.NewReplacer("\ufdd0", "{", "\ufdd1", "}", "\ufdd2", ",", "\ufdd3", ":")
+	variableReferenceRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[A-Za-z_][^{}"'#\\\n]*\}`) })
+	punctuationMasker       = strings.NewReplacer("{", "\ufdd0", "}", "\ufdd1", ",", "\ufdd2", ":", "\ufdd3")
+	punctuationUnmasker     = strings.NewReplacer("\ufdd0", "{", "\ufdd1", "}", "\ufdd2", ",", "\ufdd3", ":")
 )
 
 // maskReferences replaces the punctuation of the variable references in text with placeholder characters. It also
@@ -39,5 +39,5 @@ func maskReferences(text string) (string, func(string) string) {
 	if !strings.Contains(text, "${") || strings.ContainsAny(text, "\ufdd0\ufdd1\ufdd2\ufdd3") {
 		return text, func(s string) string { return s }
 	}
-	return referencePattern().ReplaceAllStringFunc(text, masker.Replace), unmasker.Replace
+	return variableReferenceRegexp().ReplaceAllStringFunc(text, punctuationMasker.Replace), punctuationUnmasker.Replace
 }

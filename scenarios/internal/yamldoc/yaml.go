@@ -64,7 +64,7 @@ func Parse(text string) (n *Node, err error) {
 	}
 	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
 	if err != nil {
-		return nil, syntaxError(err)
+		return nil, convertSyntaxError(err)
 	}
 	if len(file.Docs) > 1 && file.Docs[1].Body != nil {
 		return nil, &Error{
@@ -155,7 +155,7 @@ func positionOf(t *token.Token) Position {
 }
 
 // convertSyntaxError converts an error of the YAML library to an [*Error].
-func syntaxError(err error) error {
+func convertSyntaxError(err error) error {
 	var y yaml.Error
 	if errors.As(err, &y) {
 		hint := ""
@@ -163,7 +163,7 @@ func syntaxError(err error) error {
 		if strings.Contains(y.GetMessage(), "mapping value is not allowed") {
 			hint = "check the indentation of this line and the next, and quote text that contains a colon"
 		}
-		return &Error{At: positionOf(y.GetToken()), Msg: unmasker.Replace(y.GetMessage()), Hint: hint}
+		return &Error{At: positionOf(y.GetToken()), Msg: punctuationUnmasker.Replace(y.GetMessage()), Hint: hint}
 	}
 	return &Error{At: Position{1, 1}, Msg: err.Error()}
 }
@@ -176,7 +176,7 @@ type converter struct {
 	// anchors maps the name of each YAML anchor seen so far to its value.
 	anchors map[string]*Node
 	// expandedValues and expandedBytes count the values and bytes that all aliases have expanded to so far.
-	aliasValues, aliasBytes int
+	expandedValues, expandedBytes int
 }
 
 // convert converts the syntax node a, which is nested depth levels deep, to a [Node].
@@ -249,13 +249,13 @@ func (c *converter) expandAlias(name string, at Position, depth int) (*Node, err
 		return nil, &Error{At: at, Msg: "unknown anchor " + strconv.Quote(name), Hint: hint}
 	}
 	anchored.EachNode(func(n *Node) {
-		c.aliasValues++
-		c.aliasBytes += len(n.Text)
+		c.expandedValues++
+		c.expandedBytes += len(n.Text)
 		for _, e := range n.Keys {
-			c.aliasBytes += len(e.Key)
+			c.expandedBytes += len(e.Key)
 		}
 	})
-	if c.aliasValues > maxAliasValues || c.aliasBytes > MaxBytes || depth+anchored.height() > maxDepth {
+	if c.expandedValues > maxAliasValues || c.expandedBytes > MaxBytes || depth+anchored.height() > maxDepth {
 		msg := fmt.Sprintf("aliases expand to more than %d values, %d bytes or %d levels",
 			maxAliasValues, MaxBytes, maxDepth)
 		return nil, &Error{At: at, Msg: msg}
