@@ -13,17 +13,19 @@ type Verdict = run.Verdict
 type Option func(*options)
 
 type options struct {
-	want             Verdict
-	set              []string
+	wantVerdict      Verdict
+	overrides        []string
 	skipInconclusive bool
 }
 
 // Want makes [Check] require the verdict v instead of [Pass].
-func Want(v Verdict) Option { return func(o *options) { o.want = v } }
+func Want(v Verdict) Option { return func(o *options) { o.wantVerdict = v } }
 
 // Set makes [Check] override fields of the scenario. Each argument has the form PATH=VALUE, as in "seed=7" or
 // "target.nodes=5".
-func Set(fields ...string) Option { return func(o *options) { o.set = append(o.set, fields...) } }
+func Set(fields ...string) Option {
+	return func(o *options) { o.overrides = append(o.overrides, fields...) }
+}
 
 // SkipInconclusive makes [Check] skip the test after an inconclusive run, instead of failing it.
 func SkipInconclusive() Option { return func(o *options) { o.skipInconclusive = true } }
@@ -33,13 +35,13 @@ func SkipInconclusive() Option { return func(o *options) { o.skipInconclusive = 
 func Check(t testing.TB, scenario string, opts ...Option) Result {
 	t.Helper()
 	o := newOptions(opts)
-	r := Run(t, scenario, o.set...)
+	r := Run(t, scenario, o.overrides...)
 	o.requireVerdict(t, r)
 	return r
 }
 
 func newOptions(opts []Option) options {
-	o := options{want: Pass}
+	o := options{wantVerdict: Pass}
 	for _, apply := range opts {
 		apply(&o)
 	}
@@ -50,10 +52,10 @@ func newOptions(opts []Option) options {
 func (o options) requireVerdict(t testing.TB, r Result) {
 	t.Helper()
 	switch {
-	case r.Verdict == o.want:
+	case r.Verdict == o.wantVerdict:
 	case r.Verdict == Inconclusive && o.skipInconclusive:
 		t.Skipf("the run was inconclusive: %s", r.Why)
 	default:
-		t.Fatalf("the verdict is %s, want %s: %s", r.Verdict, o.want, r.Why)
+		t.Fatalf("the verdict is %s, want %s: %s", r.Verdict, o.wantVerdict, r.Why)
 	}
 }

@@ -16,7 +16,7 @@ type recordingTB struct {
 func (r *recordingTB) Skipf(string, ...any)  { r.outcome = "skipped" }
 func (r *recordingTB) Fatalf(string, ...any) { r.outcome = "failed" }
 
-func TestOnlyTheWantedVerdictPasses(t *testing.T) {
+func TestCheckFailsTheTestUnlessTheRunHasTheExpectedVerdict(t *testing.T) {
 	for i, tt := range []struct {
 		verdict Verdict
 		opts    []Option
@@ -40,7 +40,7 @@ func TestOnlyTheWantedVerdictPasses(t *testing.T) {
 	}
 }
 
-func TestInlineScenarioErrorsCiteTheGoFileLine(t *testing.T) {
+func TestErrorInAnInlineScenarioReportsItsLineInTheGoFile(t *testing.T) {
 	_, _, line, _ := runtime.Caller(0)
 	const scenario = `
 		version: 1
@@ -48,15 +48,15 @@ func TestInlineScenarioErrorsCiteTheGoFileLine(t *testing.T) {
 		timeline:
 		  baseline: soon
 	`
-	_, _, err := load(scenario, nil)
+	_, _, err := loadScenario(scenario, nil)
 	if want := fmt.Sprintf("check_test.go:%d:", line+5); err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("error %v, want one at %s", err, want)
 	}
-	_, _, err = load(strings.Replace(scenario, "soon", "later", 1), nil)
+	_, _, err = loadScenario(strings.Replace(scenario, "soon", "later", 1), nil)
 	if err == nil || !strings.HasPrefix(err.Error(), "scenario text:5:") {
 		t.Errorf("computed text: error %v, want one at line 5 of the text", err)
 	}
-	if _, _, err := load(scenario, []string{"timeline.baseline=2s"}); err != nil {
+	if _, _, err := loadScenario(scenario, []string{"timeline.baseline=2s"}); err != nil {
 		t.Errorf("with an override: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ type replyLine struct {
 
 // errUnsupportedOperation means that the client does not implement an operation. It ends the client program, so that
 // the run attributes the failure to the client and not to the store.
-var errNoMethod = errors.New("add its method to the Go client, or remove it from workload.mix")
+var errUnsupportedOperation = errors.New("add its method to the Go client, or remove it from workload.mix")
 
 // serveClient reads JSON requests from in and writes a reply for each to out, until in ends.
 func serveClient(dial dialer, in io.Reader, out io.Writer) error {
@@ -50,8 +50,8 @@ func serveClient(dial dialer, in io.Reader, out io.Writer) error {
 		if err := requests.Decode(&req); err != nil {
 			return fmt.Errorf("read a request: %w", err)
 		}
-		reply, err := p.call(req)
-		if errors.Is(err, errNoMethod) {
+		reply, err := p.execute(req)
+		if errors.Is(err, errUnsupportedOperation) {
 			return err
 		}
 		line := toReplyLine(reply, err)
@@ -80,7 +80,7 @@ func toReplyLine(reply Reply, err error) replyLine {
 }
 
 // execute performs one request. It first connects to the node if there is no open client for the node's address.
-func (p clientProgram) call(req requestLine) (Reply, error) {
+func (p clientProgram) execute(req requestLine) (Reply, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(req.TimeoutMS)*time.Millisecond)
 	defer cancel()
 	if p.clients[req.Addr] == nil {
@@ -108,17 +108,17 @@ func dispatch(ctx context.Context, c Client, req Request) (Reply, error) {
 	switch history.Kind(req.Op) {
 	case history.Get:
 		value, found, err := c.Get(ctx, req.Key)
-		return Reply{Result: valueIf(found, value)}, err
+		return Reply{Result: pointerIfFound(found, value)}, err
 	case history.Put:
 		return Reply{}, c.Put(ctx, req.Key, req.Value)
 	case history.CAS:
 		if s, ok := c.(Swapper); ok {
 			previous, swapped, err := s.CAS(ctx, req.Key, req.Expect, req.Value)
-			return Reply{Result: valueIf(previous != "", previous), Swapped: swapped}, err
+			return Reply{Result: pointerIfFound(previous != "", previous), Swapped: swapped}, err
 		}
 	case history.Transact, history.Query:
 		if t, ok := c.(Transactor); ok {
-			return transact(ctx, t, req)
+			return callTransactor(ctx, t, req)
 		}
 	case history.Enqueue, history.Dequeue, history.Ack, history.Nack:
 		if q, ok := c.(Queuer); ok {
@@ -137,11 +137,11 @@ func dispatch(ctx context.Context, c Client, req Request) (Reply, error) {
 			return Reply{}, d.Delete(ctx, req.Key)
 		}
 	}
-	return Reply{}, fmt.Errorf("%T does not support %s: %w", c, req.Op, errNoMethod)
+	return Reply{}, fmt.Errorf("%T does not support %s: %w", c, req.Op, errUnsupportedOperation)
 }
 
 // pointerIfFound returns a pointer to value, or nil if found is false.
-func valueIf(found bool, value string) *string {
+func pointerIfFound(found bool, value string) *string {
 	if !found {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // A fakeClient returns fixed results that depend on the key. closeCount counts the calls of Close.
-type fakeClient struct{ closed *int }
+type fakeClient struct{ closeCount *int }
 
 func (fakeClient) Get(_ context.Context, key string) (string, bool, error) {
 	return "v1", key != "absent", nil
@@ -36,7 +36,7 @@ func (fakeClient) Transact(_ context.Context, isolation string, steps []Step) ([
 }
 
 func (c fakeClient) Close() error {
-	*c.closed++
+	*c.closeCount++
 	return nil
 }
 
@@ -47,7 +47,7 @@ func (echoClient) Do(_ context.Context, req Request) (Reply, error) {
 	return Reply{Data: req.Data}, nil
 }
 
-func TestClientProgram(t *testing.T) {
+func TestServeClientTranslatesClientResultsToJSONReplies(t *testing.T) {
 	for _, tt := range []struct {
 		request, reply string
 		closed         int
@@ -69,7 +69,7 @@ func TestClientProgram(t *testing.T) {
 			request: `{"op":"transact","isolation":"serializable","data":{"steps":[{"op":"append"}]}}`,
 			reply:   `{"outcome":"abort","error":"serializable"}`,
 		},
-		{request: `{"op":"append"}`, err: errNoMethod},
+		{request: `{"op":"append"}`, err: errUnsupportedOperation},
 	} {
 		closed := 0
 		dial := func(_ context.Context, addr string) (Client, error) {
@@ -79,7 +79,7 @@ func TestClientProgram(t *testing.T) {
 			case "echo":
 				return echoClient{}, nil
 			}
-			return fakeClient{closed: &closed}, nil
+			return fakeClient{closeCount: &closed}, nil
 		}
 		var out strings.Builder
 		err := serveClient(dial, strings.NewReader(tt.request), &out)

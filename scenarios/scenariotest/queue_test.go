@@ -24,7 +24,7 @@ func (echoQueue) Ack(_ context.Context, name string, ids []string, requeue bool)
 	return fmt.Errorf("%s %v %v", name, ids, requeue)
 }
 
-func TestQueuer(t *testing.T) {
+func TestQueueRequestsAreDispatchedToTheMatchingClientMethod(t *testing.T) {
 	dial := func(context.Context, string) (Client, error) { return echoQueue{}, nil }
 	for request, want := range map[string]string{
 		`{"op":"enqueue","key":"q","value":"v1"}`:      `"q v1"`,

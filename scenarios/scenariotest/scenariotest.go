@@ -44,7 +44,7 @@ func Main(m *testing.M) {
 	if code, ok := runner.Helper(os.Args); ok {
 		os.Exit(code)
 	}
-	if code, ok := runRegistered(os.Args); ok {
+	if code, ok := runRegisteredProgram(os.Args); ok {
 		os.Exit(code)
 	}
 	mainCalled = true
@@ -65,7 +65,7 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	if !mainCalled {
 		t.Fatal("scenariotest: TestMain is missing: func TestMain(m *testing.M) { scenariotest.Main(m) }")
 	}
-	sc, source, err := load(scenario, set)
+	sc, source, err := loadScenario(scenario, set)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := bindRegistered(p.Target); err != nil {
+	if err := substituteRegisteredCommands(p.Target); err != nil {
 		t.Fatal(err)
 	}
 	// Require root. Unlike needs.Root itself, this copy of it does not skip the test under -short; the caller decides

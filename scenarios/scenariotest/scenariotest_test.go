@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-var goCodeBlock = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
+var goCodeBlockRegexp = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
 
-// TestDocExampleRunsInAnotherModule builds the example of docs/automate/go-api.md in a separate module, and runs it as
+// TestDocumentationExampleRunsInASeparateGoModule builds the example of docs/automate/go-api.md in a separate module, and runs it as
 // root and as an unprivileged user.
-func TestDocExampleRunsInAnotherModule(t *testing.T) {
+func TestDocumentationExampleRunsInASeparateGoModule(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds all of brownout for another module, and makes a run")
 	}
@@ -22,7 +22,7 @@ func TestDocExampleRunsInAnotherModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := goCodeBlock.FindSubmatch(page)
+	found := goCodeBlockRegexp.FindSubmatch(page)
 	if found == nil {
 		t.Fatal("the page has no example")
 	}

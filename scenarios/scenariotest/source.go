@@ -8,8 +8,8 @@ import (
 	"brownout/scenarios"
 )
 
-// load reads a scenario that is given as YAML text, a file name or the name of a built-in scenario.
-func load(scenario string, set []string) (*scenarios.Scenario, []byte, error) {
+// loadScenario reads a scenario that is given as YAML text, a file name or the name of a built-in scenario.
+func loadScenario(scenario string, set []string) (*scenarios.Scenario, []byte, error) {
 	if !strings.Contains(scenario, "\n") && !strings.HasPrefix(scenario, "{") {
 		return scenarios.Load(scenario, set)
 	}

@@ -33,7 +33,7 @@ func Aborted(err error) error {
 }
 
 // callTransactor decodes the steps of a transaction from req and runs them with t.
-func transact(ctx context.Context, t Transactor, req Request) (Reply, error) {
+func callTransactor(ctx context.Context, t Transactor, req Request) (Reply, error) {
 	var txn payload.Transaction
 	if err := json.Unmarshal(req.Data, &txn); err != nil {
 		return Reply{}, NotApplied(fmt.Errorf("read the steps: %w", err))
