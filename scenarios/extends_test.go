@@ -53,7 +53,7 @@ func TestInheritanceAliasesAndVariablesExpandToTheEquivalentScenario(t *testing.
 			want: smallScenario,
 		},
 		{
-			name: "an override changes one copy", src: editedSmallScenario(smallScenarioFault, "&f "+smallScenarioFault+"\n    - *f"),
+			name: "an override changes only one alias of an anchored fault", src: editedSmallScenario(smallScenarioFault, "&f "+smallScenarioFault+"\n    - *f"),
 			set: []string{"timeline.faults[0].disk.delay.add=5ms", "network.delay=1ms"},
 			want: editedSmallScenario(smallScenarioFault, strings.Replace(smallScenarioFault, "20ms", "5ms", 1)+"\n    - "+smallScenarioFault) +
 				"network: {delay: 1ms}",
@@ -66,26 +66,26 @@ func TestInheritanceAliasesAndVariablesExpandToTheEquivalentScenario(t *testing.
 		},
 		{name: "extends", src: "extends: lib/small.yaml", want: smallScenario},
 		{
-			name: "two levels", src: "extends: ${UNSET:-lib/middle.yaml}\nname: child\nexpect: null\ntimeline: " +
+			name: "parent file extends another file", src: "extends: ${UNSET:-lib/middle.yaml}\nname: child\nexpect: null\ntimeline: " +
 				"{warmup: 5s}\nworkload: {load: closed}",
 			want: strings.Split(editedSmallScenario("small", "child", "warmup: 1s", "warmup: 5s", "{rate: 100/s}",
 				"closed\n  mix: {get: 100%}"), "expect")[0] + "network: wan",
 		},
 		{
-			name: "shorthands and the mix",
+			name: "shorthand is merged and operation mix is replaced",
 			src:  "extends: lib/middle.yaml\nnetwork: {mtu: 9000}\nworkload: {mix: {put: 100%}}",
 			want: editedSmallScenario("{rate: 100/s}", "{rate: 100/s}\n  mix: {put: 100%}") +
 				"network: {profile: wan, mtu: 9000}\ndescription: d",
 		},
 		{
-			name: "a parent's paths", src: "extends: lib/exec.yaml",
+			name: "relative paths of a parent file are rebased", src: "extends: lib/exec.yaml",
 			want: editedSmallScenario("{kind: kvserver, nodes: 3}",
 				fmt.Sprintf(exec, "./lib/store ./lib/d.txt ./none", "./lib/d.txt"),
 				"disk.delay: {on: leader, op: fsync, add: 20ms}",
 				`net.delay: {from: n1, trace: "5ms, 7ms", trace_name: d.txt}`),
 		},
 		{
-			name: "another kind of target",
+			name: "child changes the target kind",
 			src:  "extends: lib/exec.yaml\ntarget: {kind: kvserver}\ntimeline: {faults: [" + smallScenarioFault + "]}",
 			want: smallScenario,
 		},

@@ -33,10 +33,10 @@ timeline:
 		set  []string
 		want []string
 	}{
-		{"as it is", nil, []string{"x.yaml:6:25  " + memory + "\n", "x.yaml:9:7  " + cpu + "\n", ">    9 |       cpu.pin:\n               ^^^^^^^"}},
-		{"with a line more", []string{"seed=5", "timeline.faults[0].memory.limit.limit=2TiB"}, []string{"x.yaml:6:25  " + memory, ">    6 |     - {at: 0s, for: 3s, memory.limit: {on: leader, limit: 2TiB}}", "x.yaml:9:7  "}},
-		{"with a line more within", []string{"timeline.faults[1].cpu.pin.provider=affinity"}, []string{"x.yaml:9:7  " + cpu}},
-		{"with a line more at its start", []string{`timeline.faults[1].profile={flap: 1s}`}, []string{"x.yaml:6:25  " + memory, "\n" + cpu}},
+		{"no overrides", nil, []string{"x.yaml:6:25  " + memory + "\n", "x.yaml:9:7  " + cpu + "\n", ">    9 |       cpu.pin:\n               ^^^^^^^"}},
+		{"override adds a line above the faults", []string{"seed=5", "timeline.faults[0].memory.limit.limit=2TiB"}, []string{"x.yaml:6:25  " + memory, ">    6 |     - {at: 0s, for: 3s, memory.limit: {on: leader, limit: 2TiB}}", "x.yaml:9:7  "}},
+		{"override adds a line inside a fault", []string{"timeline.faults[1].cpu.pin.provider=affinity"}, []string{"x.yaml:9:7  " + cpu}},
+		{"override adds a line at the start of a fault", []string{`timeline.faults[1].profile={flap: 1s}`}, []string{"x.yaml:6:25  " + memory, "\n" + cpu}},
 	} {
 		s, text, err := parse([]byte(src), "x.yaml", tt.set)
 		if err != nil {

@@ -609,12 +609,12 @@ func TestParseRejectsFilesThatAreNotScenarios(t *testing.T) {
 		{"a word", "hello", "the scenario is a value"},
 		{"binary", "\x7fELF\x02\x01\x01\x00\x00", "control character"},
 		{"two documents", smallScenario + "---\n" + smallScenario, "a second document"},
-		{"deep brackets", "a: " + strings.Repeat("[", 5000), "nested deeper"},
-		{"deep dashes", strings.Repeat("- ", 5000) + "a", "nested deeper"},
+		{"deeply nested flow lists", "a: " + strings.Repeat("[", 5000), "nested deeper"},
+		{"deeply nested block lists", strings.Repeat("- ", 5000) + "a", "nested deeper"},
 		{"deep indentation", deeplyNestedYAML(200), "nested deeper"},
 		{"too large", strings.Repeat("# xxxxxxxxxxxxxx\n", 80_000), "bytes; the limit is"},
-		{"too many words", strings.Repeat("a: b\n", 30_000), "the file is too large"},
-		{"open quote", `name: "x`, ""},
+		{"too many YAML tokens", strings.Repeat("a: b\n", 30_000), "the file is too large"},
+		{"unterminated quote", `name: "x`, ""},
 	} {
 		began := time.Now()
 		_, err := Parse([]byte(tt.src), "x.yaml")

@@ -119,11 +119,11 @@ func TestResolveComputesPhaseBoundaries(t *testing.T) {
 		in   Timeline
 		want []plan.Phase
 	}{
-		{"all four", Timeline{Warmup: s, Baseline: 2 * s, Faults: []Fault{fault(0, s), fault(3*s, 2*s)}, Recovery: 4 * s}, []plan.Phase{{Name: "warmup", End: s}, {Name: "baseline", Start: s, End: 3 * s}, {Name: "fault", Start: 3 * s, End: 8 * s}, {Name: "recovery", Start: 8 * s, End: 12 * s}}},
-		{"the longest fault counts", Timeline{Warmup: 0, Baseline: s, Faults: []Fault{fault(0, 9*s), fault(s, s)}, Recovery: 0}, []plan.Phase{{Name: "baseline", End: s}, {Name: "fault", Start: s, End: 10 * s}}},
+		{"warm-up, baseline, fault and recovery phases", Timeline{Warmup: s, Baseline: 2 * s, Faults: []Fault{fault(0, s), fault(3*s, 2*s)}, Recovery: 4 * s}, []plan.Phase{{Name: "warmup", End: s}, {Name: "baseline", Start: s, End: 3 * s}, {Name: "fault", Start: 3 * s, End: 8 * s}, {Name: "recovery", Start: 8 * s, End: 12 * s}}},
+		{"fault phase ends with the longest fault", Timeline{Warmup: 0, Baseline: s, Faults: []Fault{fault(0, 9*s), fault(s, s)}, Recovery: 0}, []plan.Phase{{Name: "baseline", End: s}, {Name: "fault", Start: s, End: 10 * s}}},
 		{"no fault", Timeline{Warmup: 0, Baseline: s, Faults: nil, Recovery: s}, []plan.Phase{{Name: "baseline", End: s}, {Name: "recovery", Start: s, End: 2 * s}}},
 		{
-			"from the first fix on",
+			"fixed phase starts at the earliest fix",
 			Timeline{Baseline: s, Faults: []Fault{fault(0, 9*s)}, Fixes: []Fix{fix(5 * s), fix(4 * s)}, Recovery: s},
 			[]plan.Phase{
 				{Name: "baseline", End: s},
@@ -133,7 +133,7 @@ func TestResolveComputesPhaseBoundaries(t *testing.T) {
 			},
 		},
 		{"a kill lasts until the restart", Timeline{Warmup: 0, Baseline: s, Faults: []Fault{kill}, Recovery: s}, []plan.Phase{{Name: "baseline", End: s}, {Name: "fault", Start: s, End: 6 * s}, {Name: "recovery", Start: 6 * s, End: 7 * s}}},
-		{"a single pause lasts its length", Timeline{Warmup: 0, Baseline: s, Faults: []Fault{pause}, Recovery: s}, []plan.Phase{{Name: "baseline", End: s}, {Name: "fault", Start: s, End: 2500 * time.Millisecond}, {Name: "recovery", Start: 2500 * time.Millisecond, End: 3500 * time.Millisecond}}},
+		{"a single pause lasts for its length parameter", Timeline{Warmup: 0, Baseline: s, Faults: []Fault{pause}, Recovery: s}, []plan.Phase{{Name: "baseline", End: s}, {Name: "fault", Start: s, End: 2500 * time.Millisecond}, {Name: "recovery", Start: 2500 * time.Millisecond, End: 3500 * time.Millisecond}}},
 	} {
 		p, err := Resolve(&Scenario{Name: "x", Timeline: tt.in}, 1, "v0")
 		if err != nil {
@@ -228,13 +228,13 @@ func TestResolveValidatesScenariosBuiltInGoCode(t *testing.T) {
 		{"config", func(s *Scenario) { s.Target.Config = map[string]string{"x": "y"} }, "target.config.x: unknown setting"},
 		{"config value", func(s *Scenario) { s.Target.Config = map[string]string{"log": "y"} }, "target.config.log:"},
 		{
-			"lock shards without their lock",
+			"lock_shards without a sharded lock",
 			func(s *Scenario) { s.Target.Config = map[string]string{"lock_shards": "4"} },
 			"target.config.lock_shards: lock_shards requires lock: sharded",
 		},
 		{"downstream", func(s *Scenario) { s.Target.Downstream = map[string]string{"x": "y"} }, "target.downstream.x: unknown setting"},
 		{"downstream value", func(s *Scenario) { s.Target.Downstream = map[string]string{"mode": "later"} }, "target.downstream.mode:"},
-		{"a cache that is not there", func(s *Scenario) {
+		{"fault on a cache that does not exist", func(s *Scenario) {
 			s.Timeline.Faults = []Fault{{Kind: "process.pause", On: "cache", Params: plan.Params{"length_ns": 1e6}}}
 		}, "there is no cache"},
 		{"keys", func(s *Scenario) { s.Workload.Keys.Count = -1 }, "workload.keys.count: -1 keys"},
@@ -243,25 +243,25 @@ func TestResolveValidatesScenariosBuiltInGoCode(t *testing.T) {
 			`workload.mix: invalid share 1 of "scan"`,
 		},
 		{
-			"mix twice", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "get", P: .5}, {Kind: "get", P: .5}} },
+			"operation listed twice in the mix", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "get", P: .5}, {Kind: "get", P: .5}} },
 			"get is listed twice",
 		},
 		{"rate", func(s *Scenario) { s.Workload.Load.Rate = -1 }, "workload.load.rate: -1/s"},
-		{"two loads", func(s *Scenario) { s.Workload.Load = Offer{Rate: 5, OfMax: 5} }, "workload.load:"},
+		{"both an absolute and a relative rate", func(s *Scenario) { s.Workload.Load = Offer{Rate: 5, OfMax: 5} }, "workload.load:"},
 		{"timeout", func(s *Scenario) { s.Workload.Timeout = time.Hour }, "workload.timeout:"},
 		{"warmup", func(s *Scenario) { s.Timeline.Warmup = -1 }, "timeline.warmup: -1ns is negative"},
-		{"nothing", func(s *Scenario) { s.Timeline = Timeline{} }, "timeline: the timeline is empty"},
+		{"empty timeline", func(s *Scenario) { s.Timeline = Timeline{} }, "timeline: the timeline is empty"},
 		{"unknown fault", func(s *Scenario) { s.Timeline.Faults = []Fault{{Kind: "disk.dely"}} }, "timeline.faults[0]: unknown fault"},
 		{"parameter", func(s *Scenario) {
 			s.Timeline.Faults = []Fault{{Kind: "disk.delay", On: "n1", For: 1e9, Params: plan.Params{"add_ms": 5}}}
 		}, `has no parameter "add_ms"`},
-		{"on of a link", func(s *Scenario) {
+		{"network fault with an on selector", func(s *Scenario) {
 			s.Timeline.Faults = []Fault{{Kind: "net.delay", On: "n1", From: "n1", For: 1e9, Params: plan.Params{"add_ns": 1e6}}}
 		}, "net.delay requires on"},
-		{"from of a node", func(s *Scenario) {
+		{"disk fault with a from selector", func(s *Scenario) {
 			s.Timeline.Faults = []Fault{{Kind: "disk.delay", On: "n1", From: "n1", For: 1e9, Params: plan.Params{"add_ns": 1e6}}}
 		}, "disk.delay does not take from"},
-		{"sentence", func(s *Scenario) { s.Expect = []Expectation{{Text: "p99 < 5"}} }, "expect[0]: 5 has no unit"},
+		{"invalid expectation", func(s *Scenario) { s.Expect = []Expectation{{Text: "p99 < 5"}} }, "expect[0]: 5 has no unit"},
 	} {
 		s := ok
 		tt.change(&s)

@@ -33,9 +33,9 @@ func writeTempScenario(t *testing.T, text string) string {
 
 func TestStoredScenarioReplacesSecretsWithEnvironmentVariables(t *testing.T) {
 	for name, tt := range map[string]struct{ more, keeps string }{
-		"literals":     {"# my comment\n", "# my comment"},
-		"variables":    {`checks: [{command: "true", env: {API_TOKEN: "${JOB}"}}]`, `"${JOB}"`},
-		"unused block": {"x-old: {TOKEN: made-up-4}", "client: redis"},
+		"literals":                       {"# my comment\n", "# my comment"},
+		"variables":                      {`checks: [{command: "true", env: {API_TOKEN: "${JOB}"}}]`, `"${JOB}"`},
+		"secret under an ignored x- key": {"x-old: {TOKEN: made-up-4}", "client: redis"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("JOB", "made-up-3")
