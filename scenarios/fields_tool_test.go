@@ -12,7 +12,7 @@ import (
 const toolScenario = "version: 1\nname: tool\ntimeline: {baseline: 2s}\n" +
 	"target: {kind: exec, nodes: 1, command: server, port: 80}\n"
 
-func TestLoadToolNeedsNoClientProtocol(t *testing.T) {
+func TestTargetNeedsNoClientProtocolIfAnExternalToolGeneratesTheLoad(t *testing.T) {
 	s, err := Parse([]byte(toolScenario+`workload:
   command: curl -w '%{time_total}' {leader}:{port}/${PAGE} | tee out
 checks: ["verify {n1.ip}", {name: log, on: n1, command: "test -s {data}/log", timeout: 5s}]
