@@ -149,8 +149,8 @@ var scriptFieldPaths = []string{
 	"target.ready.command", "target.ready.shell", "target.leader.command", "target.leader.shell",
 }
 
-// mergeNodes returns child with the fields of base that child lacks. Mappings are merged. A list or scalar in child replaces
-// the value in base, and null removes it.
+// mergeNodes returns child with the fields of base that child lacks. Mappings are merged. A list or scalar in child
+// replaces the value in base, and null removes it.
 func mergeNodes(base, child *yamldoc.Node, path string) *yamldoc.Node {
 	if child.Kind == yamldoc.Mapping || path == "workload.load" {
 		base = expandShorthand(base, path)

@@ -66,7 +66,8 @@ func TestParseFaultValidatesCommandLineArguments(t *testing.T) {
 	}
 }
 
-// TestCommandLineFaultErrorsDoNotUseYAMLSyntax checks that no error for a command-line fault shows a field in YAML syntax.
+// TestCommandLineFaultErrorsDoNotUseYAMLSyntax checks that no error for a command-line fault shows a field in YAML
+// syntax.
 func TestCommandLineFaultErrorsDoNotUseYAMLSyntax(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")

@@ -148,8 +148,8 @@ func verifyHints(
 	return slices.DeleteFunc(errs, func(e *Error) bool { return redundant[e] })
 }
 
-// tryCorrection applies c to a copy of the tree and returns all remaining errors and the subset that is new. ok is false if c
-// does not apply or no attempts are left.
+// tryCorrection applies c to a copy of the tree and returns all remaining errors and the subset that is new. ok is
+// false if c does not apply or no attempts are left.
 func (v *hintVerifier) tryCorrection(c correction) (remaining, newErrs Errors, ok bool) {
 	if v.attemptsLeft == 0 {
 		return nil, nil, false

@@ -156,8 +156,8 @@ func (s *Scenario) defaultClientCount() int {
 // PostgreSQL (100).
 const conservativeMaxClients = 48
 
-// maxClientPoolSize returns the size to which the client pool may grow if workload.load.clients is not set, or 0 if the pool
-// does not grow.
+// maxClientPoolSize returns the size to which the client pool may grow if workload.load.clients is not set, or 0 if the
+// pool does not grow.
 func (s *Scenario) maxClientPoolSize() int {
 	switch {
 	case s.Workload.Load.Closed || !s.Workload.Source().Adjustable:

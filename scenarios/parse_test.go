@@ -577,8 +577,8 @@ func TestLongErrorMessagesAreShortened(t *testing.T) {
 	}
 }
 
-// TestDelayTraceFilePathIsRelativeToTheScenarioFile checks that a trace file is found in the scenario's directory, which is not
-// the working directory, and that its delays are embedded in the scenario.
+// TestDelayTraceFilePathIsRelativeToTheScenarioFile checks that a trace file is found in the scenario's directory,
+// which is not the working directory, and that its delays are embedded in the scenario.
 func TestDelayTraceFilePathIsRelativeToTheScenarioFile(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "delays.txt"), []byte("5ms\n5ms\n80ms\n"), 0o600); err != nil {

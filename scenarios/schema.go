@@ -213,8 +213,8 @@ func patternSchema(pattern, example string) jsonObject {
 	return jsonObject{"type": "string", "pattern": makeCaseInsensitive(pattern), "examples": []string{example}}
 }
 
-// makeCaseInsensitive makes the lower-case letters of a pattern match both cases, since JSON Schema has no flag for that. A
-// character class with a range of letters must list both cases itself.
+// makeCaseInsensitive makes the lower-case letters of a pattern match both cases, since JSON Schema has no flag for
+// that. A character class with a range of letters must list both cases itself.
 func makeCaseInsensitive(pattern string) string {
 	var b strings.Builder
 	inClass := false

@@ -12,8 +12,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// smallScenarioWithField returns smallScenario with the field at path set to value. The path "fault" replaces the scenario's
-// fault.
+// smallScenarioWithField returns smallScenario with the field at path set to value. The path "fault" replaces the
+// scenario's fault.
 func smallScenarioWithField(t *testing.T, path, value string) string {
 	t.Helper()
 	if path == "fault" {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestFaultIsRejectedIfASelectedNodeDoesNotSupportIt covers both a scenario file and the arguments of brownout fault add.
+// TestFaultIsRejectedIfASelectedNodeDoesNotSupportIt covers both a scenario file and the arguments of brownout fault
+// add.
 func TestFaultIsRejectedIfASelectedNodeDoesNotSupportIt(t *testing.T) {
 	const target = "version: 1\nname: x\ntarget: {kind: kvserver, groups: {store: {nodes: 3}, " +
 		"proxy: {nodes: 1, replica: false, command: /bin/proxy, port: 7000}}}\n"

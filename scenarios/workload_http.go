@@ -166,8 +166,8 @@ func (r Request) toPlan(shared map[string]string) plan.HTTPRequest {
 	return p
 }
 
-// defaultRequestName returns the default name of a request, such as GET_items_key for GET /items/{key}?page=1. The caller
-// converts it to lower case.
+// defaultRequestName returns the default name of a request, such as GET_items_key for GET /items/{key}?page=1. The
+// caller converts it to lower case.
 func defaultRequestName(method, path string) string {
 	path, _, _ = strings.Cut(path, "?")
 	words := strings.FieldsFunc(path, func(r rune) bool {
