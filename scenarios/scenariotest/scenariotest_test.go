@@ -12,8 +12,8 @@ import (
 
 var goCodeBlockRegexp = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
 
-// TestDocumentationExampleRunsInASeparateGoModule builds the example of docs/automate/go-api.md in a separate module, and runs it as
-// root and as an unprivileged user.
+// TestDocumentationExampleRunsInASeparateGoModule builds the example of docs/automate/go-api.md in a separate module,
+// and runs it as root and as an unprivileged user.
 func TestDocumentationExampleRunsInASeparateGoModule(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds all of brownout for another module, and makes a run")
