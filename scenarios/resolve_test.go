@@ -257,7 +257,7 @@ func TestResolveValidatesScenariosBuiltInGoCode(t *testing.T) {
 		}, `has no parameter "add_ms"`},
 		{"network fault with an on selector", func(s *Scenario) {
 			s.Timeline.Faults = []Fault{{Kind: "net.delay", On: "n1", From: "n1", For: 1e9, Params: plan.Params{"add_ns": 1e6}}}
-		}, "net.delay requires on"},
+		}, "net.delay does not take on"},
 		{"disk fault with a from selector", func(s *Scenario) {
 			s.Timeline.Faults = []Fault{{Kind: "disk.delay", On: "n1", From: "n1", For: 1e9, Params: plan.Params{"add_ns": 1e6}}}
 		}, "disk.delay does not take from"},

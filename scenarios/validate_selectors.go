@@ -63,7 +63,7 @@ func (f *Fault) mayNameRole() bool {
 // relative to the YAML mapping under the kind's name.
 func (f *Fault) validateLinks(k plan.Kind, cluster selector.Cluster) (out []problem) {
 	if f.On != "" {
-		out = append(out, problem{path: "", msg: k.Name + " requires on", hint: "write from: and to:"})
+		out = append(out, problem{path: "", msg: k.Name + " does not take on", hint: "write from: and to:"})
 	}
 	if !slices.Contains([]string{"", "peer", "client", "both"}, f.Plane) {
 		out = append(out, problem{path: "plane", msg: fmt.Sprintf("%q is not one of peer, client, both", f.Plane)})
