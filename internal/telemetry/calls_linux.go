@@ -3,25 +3,38 @@ package telemetry
 import (
 	"os"
 	"sync"
+
+	"brownout/internal/run"
+	"brownout/internal/sys/syscalls"
 )
 
 // dependsOnFD marks system calls, such as read, whose metric depends on whether the descriptor is a file or a socket.
 const dependsOnFD = "?"
 
+// syscallClasses maps the number of a system call to its class.
+var syscallClasses = syscalls.Classes()
+
+// metricByClass maps a class of system calls to the metric that counts the threads waiting in such a call.
+var metricByClass = map[syscalls.Class]string{
+	syscalls.Sync:        run.ThreadsInFsync,
+	syscalls.Writeback:   run.ThreadsInFsync, // a thread that blocks in this call waits for the disk
+	syscalls.Read:        dependsOnFD,
+	syscalls.Write:       dependsOnFD,
+	syscalls.File:        run.ThreadsInFile,
+	syscalls.Metadata:    run.ThreadsInFile,
+	syscalls.Futex:       run.ThreadsInFutex,
+	syscalls.FutexVector: run.ThreadsInFutex,
+	syscalls.Epoll:       run.ThreadsInPoll,
+	syscalls.Poll:        run.ThreadsInPoll,
+	syscalls.AsyncIO:     run.ThreadsInPoll,
+	syscalls.Receive:     run.ThreadsInNet,
+	syscalls.Sendto:      run.ThreadsInNet,
+	syscalls.Sendmsg:     run.ThreadsInNet,
+}
+
 // canReadThreadSyscalls reports whether the kernel exposes the system call that a thread waits in, and the call numbers
 // of this architecture are known.
 var canReadThreadSyscalls = sync.OnceValue(func() bool {
 	_, err := os.ReadFile("/proc/self/syscall")
-	return err == nil && len(metricBySyscall) > 0
+	return err == nil && len(syscallClasses) > 0
 })
-
-// indexBySyscall takes a list of system call numbers for each metric, and returns a map from each number to its metric.
-func indexBySyscall(lists map[string][]int) map[int]string {
-	all := map[int]string{}
-	for what, nrs := range lists {
-		for _, nr := range nrs {
-			all[nr] = what
-		}
-	}
-	return all
-}

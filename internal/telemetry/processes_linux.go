@@ -339,7 +339,7 @@ func (p *processPoller) classifyThread(t *thread) {
 		}
 		return
 	}
-	metric := metricBySyscall[nr]
+	metric := metricByClass[syscallClasses[nr]]
 	if metric == dependsOnFD {
 		first, _, _ := bytes.Cut(rest, []byte(" "))
 		metric = p.metricForFD(t, string(first))

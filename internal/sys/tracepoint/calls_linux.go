@@ -1,11 +1,13 @@
 package tracepoint
 
-// A syscallClass is a category of system calls. The values must match the CALL_ constants in c/task.h.
+import "brownout/internal/sys/syscalls"
+
+// A syscallClass is a class of system calls as the BPF programs number it. The values must match the CALL_ constants in c/task.h.
 type syscallClass uint8
 
 const (
 	syncCall syscallClass = iota + 1
-	readCall              // reads from a file, a socket or a pipe
+	readCall
 	writeCall
 	fileCall
 	futexCall
@@ -13,7 +15,7 @@ const (
 
 	// The classes from here on are used only by [Events]; [Threads] ignores them.
 	metadataCall
-	fcntlCall // fcntl sleeps only when it waits for a record lock
+	fcntlCall
 	epollCall
 	pollCall
 	sleepCall
@@ -23,14 +25,30 @@ const (
 	sendmsgCall
 )
 
+// tracedClasses maps the classes of system calls that the BPF programs handle to their values in those programs.
+var tracedClasses = map[syscalls.Class]syscallClass{
+	syscalls.Sync:      syncCall,
+	syscalls.Writeback: fileCall, // most of these calls return at once, so they would lower the mean fsync latency
+	syscalls.Read:      readCall,
+	syscalls.Write:     writeCall,
+	syscalls.File:      fileCall,
+	syscalls.Futex:     futexCall,
+	syscalls.Lock:      lockCall,
+	syscalls.Metadata:  metadataCall,
+	syscalls.Fcntl:     fcntlCall,
+	syscalls.Epoll:     epollCall,
+	syscalls.Poll:      pollCall,
+	syscalls.Sleep:     sleepCall,
+	syscalls.Child:     childCall,
+	syscalls.Receive:   receiveCall,
+	syscalls.Sendto:    sendtoCall,
+	syscalls.Sendmsg:   sendmsgCall,
+}
+
 // syscallClassTable returns the class of each system call, indexed by its number.
 func syscallClassTable() (table [512]syscallClass) {
-	for _, list := range []map[syscallClass][]int{syscallsByClass, legacySyscalls} {
-		for c, numbers := range list {
-			for _, nr := range numbers {
-				table[nr] = c
-			}
-		}
+	for number, class := range syscalls.Classes() {
+		table[number] = tracedClasses[class]
 	}
 	return table
 }

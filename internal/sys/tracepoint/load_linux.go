@@ -15,6 +15,7 @@ import (
 	"github.com/cilium/ebpf/link"
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/sys/syscalls"
 	"brownout/internal/sys/unsupported"
 )
 
@@ -101,7 +102,7 @@ func adaptToHost(spec *ebpf.CollectionSpec) error {
 	if table == nil {
 		return nil
 	}
-	if syscallsByClass == nil {
+	if len(syscalls.Classes()) == 0 {
 		return errors.New("the system calls of this architecture are unknown")
 	}
 	return table.Set(syscallClassTable())

@@ -1,5 +1,0 @@
-//go:build arm64
-
-package tracepoint
-
-var legacySyscalls map[syscallClass][]int

@@ -1,5 +1,0 @@
-//go:build !amd64 && !arm64
-
-package tracepoint
-
-var syscallsByClass, legacySyscalls map[syscallClass][]int

@@ -1,5 +1,0 @@
-//go:build arm64
-
-package telemetry
-
-var legacyFileSyscalls, legacyPollSyscalls []int
