@@ -1,13 +1,13 @@
 package compare
 
 import (
-	"encoding/xml"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	"brownout/internal/escape"
+	"brownout/internal/report/ci"
 	"brownout/internal/run"
 )
 
@@ -15,79 +15,28 @@ import (
 // single run's report, a failed gate is a failure and an inconclusive answer is an error. In a comparison of two stored
 // runs, each metric is a skipped case.
 func (r *Report) JUnit(w io.Writer) error {
-	type outcome struct {
-		XMLName xml.Name
-		Message string `xml:"message,attr"`
-	}
-	type testCase struct {
-		Class   string `xml:"classname,attr"`
-		Name    string `xml:"name,attr"`
-		Outcome *outcome
-		Out     string `xml:"system-out"`
-	}
-	var all struct {
-		XMLName xml.Name `xml:"testsuites"`
-		Suite   struct {
-			Name     string     `xml:"name,attr"`
-			Tests    int        `xml:"tests,attr"`
-			Failures int        `xml:"failures,attr"`
-			Errors   int        `xml:"errors,attr"`
-			Skipped  int        `xml:"skipped,attr"`
-			Cases    []testCase `xml:"testcase"`
-		} `xml:"testsuite"`
-	}
-	s := &all.Suite
-	seen := map[string]int{}
-	s.Name = "brownout.compare." + escape.Line(r.name)
-	s.Tests = len(r.ciCases)
+	suite := ci.Suite{Name: "brownout.compare." + escape.Line(r.name)}
 	for _, c := range r.ciCases {
-		tc := testCase{Class: s.Name, Name: escape.Line(c.name), Out: escape.Visible(c.text)}
-		seen[c.name]++
-		if seen[c.name] > 1 { // CI systems keep only one of two cases with the same name
-			tc.Name += fmt.Sprintf(" (%d)", seen[c.name])
-		}
-		mark := func(element string, count *int) {
-			tc.Outcome = &outcome{xml.Name{Local: element}, tc.Out}
-			*count++
-		}
-		switch c.verdict {
-		case run.Pass:
-		case run.NotChecked:
-			mark("skipped", &s.Skipped)
-		case run.Inconclusive:
-			mark("error", &s.Errors)
-		default:
-			mark("failure", &s.Failures)
-		}
-		s.Cases = append(s.Cases, tc)
+		suite.Add(ci.Case{Name: c.name, Verdict: c.verdict, Message: c.text, Output: c.text})
 	}
-	b, err := xml.MarshalIndent(all, "", "  ")
-	if err == nil {
-		_, err = fmt.Fprintf(w, "%s%s\n", xml.Header, b)
-	}
-	return err
+	return ci.WriteSuites(w, suite)
 }
 
 // GitHub writes GitHub Actions annotations: errors for failed gates and violations, warnings for inconclusive answers
 // and for regressions without a gate.
 func (r *Report) GitHub(w io.Writer) error {
-	var b strings.Builder
+	var annotations []ci.Annotation
 	for _, c := range r.ciCases {
-		command := "warning"
-		text := c.name + ": " + c.text
-		switch {
-		case c.name == "verdict" && slices.ContainsFunc(r.ciCases, c.repeatsAnswer):
-			continue
-		case c.verdict == run.Fail, c.verdict == run.Violation:
-			command = "error"
-		case c.verdict != run.Inconclusive && !c.warn:
+		if c.name == "verdict" && slices.ContainsFunc(r.ciCases, c.repeatsAnswer) {
 			continue
 		}
-		title := escape.GitHubProperty("brownout compare: " + r.name)
-		fmt.Fprintf(&b, "::%s title=%s::%s\n", command, title, escape.GitHub(text))
+		failed := c.verdict == run.Fail || c.verdict == run.Violation
+		if failed || c.verdict == run.Inconclusive || c.warn {
+			annotations = append(annotations,
+				ci.Annotation{IsError: failed, Title: "brownout compare: " + r.name, Text: c.name + ": " + c.text})
+		}
 	}
-	_, err := io.WriteString(escape.Raw(w), b.String())
-	return err
+	return ci.WriteAnnotations(w, annotations)
 }
 
 // maxStepSummaryBytes is the size above which GitHub Actions drops a step summary.

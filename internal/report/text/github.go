@@ -1,14 +1,13 @@
 package text
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io"
 	"path/filepath"
 	"strings"
 
-	"brownout/internal/escape"
+	"brownout/internal/report/ci"
 	"brownout/internal/run"
 )
 
@@ -69,23 +68,15 @@ func problemRemarks(o Outcome) (all []Remark) {
 // GitHub writes a run's remarks as GitHub Actions annotations on the scenario's lines: errors for failed checks,
 // warnings for inconclusive ones. root is the repository's directory.
 func GitHub(w io.Writer, o Outcome, root string) error {
-	var b bytes.Buffer
+	var annotations []ci.Annotation
 	for _, r := range Remarks(o) {
-		command := "warning"
-		if r.Broken {
-			command = "error"
-		}
-		b.WriteString("::" + command + " ")
+		a := ci.Annotation{IsError: r.Broken, Line: r.Line, Title: "brownout: " + o.Scenario, Text: r.Text}
 		if r.File != "" && !strings.HasPrefix(r.File, "builtin:") {
-			fmt.Fprintf(&b, "file=%s,", escape.GitHubProperty(relativeToRoot(root, r.File)))
-			if r.Line > 0 {
-				fmt.Fprintf(&b, "line=%d,", r.Line)
-			}
+			a.File = relativeToRoot(root, r.File)
 		}
-		fmt.Fprintf(&b, "title=%s::%s\n", escape.GitHubProperty("brownout: "+o.Scenario), escape.GitHub(r.Text))
+		annotations = append(annotations, a)
 	}
-	_, err := escape.Raw(w).Write(b.Bytes())
-	return err
+	return ci.WriteAnnotations(w, annotations)
 }
 
 // StepSummary writes a GitHub Actions step summary of several runs. existingBytes is the summary's current size, which

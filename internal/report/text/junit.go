@@ -2,61 +2,25 @@ package text
 
 import (
 	"cmp"
-	"encoding/xml"
 	"fmt"
 	"io"
 	"io/fs"
 	"strings"
 
 	"brownout/internal/escape"
+	"brownout/internal/report/ci"
 	"brownout/internal/run"
 )
-
-type junitSuites struct {
-	XMLName xml.Name `xml:"testsuites"`
-	Suites  []junitSuite
-}
-
-type junitSuite struct {
-	XMLName  xml.Name `xml:"testsuite"`
-	Name     string   `xml:"name,attr"`
-	Tests    int      `xml:"tests,attr"`
-	Failures int      `xml:"failures,attr"`
-	Errors   int      `xml:"errors,attr"`
-	Skipped  int      `xml:"skipped,attr"`
-	Time     string   `xml:"time,attr"`
-	Cases    []junitCase
-	Out      string `xml:"system-out,omitempty"`
-}
-
-type junitCase struct {
-	XMLName xml.Name      `xml:"testcase"`
-	Class   string        `xml:"classname,attr"`
-	Name    string        `xml:"name,attr"`
-	Failure *junitProblem `xml:"failure"`
-	Error   *junitProblem `xml:"error"`
-	Skipped *junitSkip    `xml:"skipped"`
-}
-
-type junitSkip struct {
-	Message string `xml:"message,attr"`
-}
-
-type junitProblem struct {
-	Message string `xml:"message,attr"`
-	Type    string `xml:"type,attr"`
-	Text    string `xml:",chardata"`
-}
 
 // JUnit writes a result as JUnit XML. It writes one test case for each expectation, for linearizability, for
 // durability, for each fault's verification, and for the run as a whole.
 //
-// A missed expectation is a failure. An inconclusive expectation is an error, not a skip, because CI systems count
-// skips as green. A history check that had no data is skipped, and the test case "verdict" has the run's outcome.
+// A missed expectation is a failure. An inconclusive expectation is an error. A history check that had no data is
+// skipped, and the test case "verdict" has the run's outcome.
 //
 // Class and name are unique among the runs in one directory. CI systems keep only one of two duplicate test cases, and
 // it may not be the one that failed.
-func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return writeXML(w, newJUnitSuite(r)) }
+func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return ci.WriteSuite(w, newJUnitSuite(r)) }
 
 // junitClassName returns the JUnit class name of a run. It includes the run's number, so that runs of the same scenario in
 // one directory have different names.
@@ -71,10 +35,9 @@ func junitClassName(scenario string, number int) string {
 // verdictSkipped is the verdict of a test case that had nothing to check.
 const verdictSkipped run.Verdict = run.NotChecked
 
-func newJUnitSuite(r run.Result) junitSuite {
+func newJUnitSuite(r run.Result) ci.Suite {
 	r = Checked(r)
-	class := junitClassName(r.Scenario, r.Number)
-	s := junitSuite{Name: class}
+	s := ci.Suite{Name: junitClassName(r.Scenario, r.Number)}
 	out := Notes(r)
 	for _, line := range RecoveryLines(r.Recovery) {
 		out = append(out, "recovery: "+line)
@@ -85,29 +48,12 @@ func newJUnitSuite(r run.Result) junitSuite {
 	for _, line := range Bottleneck(r.Diagnosis) {
 		out = append(out, "bottleneck: "+line)
 	}
-	s.Out = escape.Visible(strings.Join(out, "\n"))
-	nameCounts := map[string]int{}
-	add := func(name string, v run.Verdict, kind, message, text string) {
-		name = escape.Line(name)
-		nameCounts[name]++
-		if nameCounts[name] > 1 { // a scenario may list the same expectation twice
-			name = fmt.Sprintf("%s (%d)", name, nameCounts[name])
+	s.Output = escape.Visible(strings.Join(out, "\n"))
+	add := func(name string, v run.Verdict, kind, message, details string) {
+		if v == verdictSkipped {
+			message = strings.TrimSuffix(notCheckedLabel+": "+message, ": ")
 		}
-		c := junitCase{Class: class, Name: name}
-		p := &junitProblem{Message: escape.Visible(message), Type: kind, Text: escape.Visible(text)}
-		switch v {
-		case run.Pass:
-		case verdictSkipped:
-			c.Skipped = &junitSkip{strings.TrimSuffix(notCheckedLabel+": "+p.Message, ": ")}
-			s.Skipped++
-		case run.Inconclusive:
-			c.Error = p
-			s.Errors++
-		default:
-			c.Failure = p
-			s.Failures++
-		}
-		s.Cases = append(s.Cases, c)
+		s.Add(ci.Case{Name: name, Verdict: v, Message: message, Type: kind, Details: details})
 	}
 	for _, e := range r.Expectations {
 		add("expect: "+e.Text, e.Verdict, string(e.Verdict), cmp.Or(e.Why, Observed(e)),
@@ -152,12 +98,11 @@ func newJUnitSuite(r run.Result) junitSuite {
 		add(fmt.Sprintf("action: %s %s", a.ID, a.Kind), actionVerdict(a), "action", ActionOutcome(a), Acted(a))
 	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, verdictCaseBody(r))
-	s.Tests = len(s.Cases)
 	var end int64
 	for _, p := range r.Phases {
 		end = max(end, p.End)
 	}
-	s.Time = fmt.Sprintf("%.3f", float64(end)/1e9)
+	s.Seconds = fmt.Sprintf("%.3f", float64(end)/1e9)
 	return s
 }
 
@@ -177,19 +122,6 @@ func verdictCaseBody(r run.Result) string {
 		}
 	}
 	return strings.Join(lines, "\n")
-}
-
-func writeXML(w io.Writer, v any) error {
-	if _, err := io.WriteString(w, xml.Header); err != nil {
-		return err
-	}
-	enc := xml.NewEncoder(w)
-	enc.Indent("", "  ")
-	if err := enc.Encode(v); err != nil {
-		return err
-	}
-	_, err := io.WriteString(w, "\n")
-	return err
 }
 
 // passIfVerified returns [run.Pass] if a probe verified the effect, and [run.Inconclusive] otherwise.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"brownout/internal/escape"
+	"brownout/internal/report/ci"
 	"brownout/internal/run"
 )
 
@@ -125,22 +126,19 @@ func printOutcomes(b *printer, all []Outcome) {
 
 // JUnitOfAll writes one JUnit file for several runs, as [JUnit] does for one. It omits retried runs.
 func JUnitOfAll(w io.Writer, all []Outcome) error {
-	var xml junitSuites
+	var suites []ci.Suite
 	for _, o := range all {
 		switch {
 		case o.Again:
 		case o.hasResult():
-			xml.Suites = append(xml.Suites, newJUnitSuite(o.Result))
+			suites = append(suites, newJUnitSuite(o.Result))
 		default:
-			class := junitClassName(o.Scenario, o.Number)
-			p := &junitProblem{Message: escape.Visible(o.fullReason()), Type: o.status()}
-			xml.Suites = append(xml.Suites, junitSuite{
-				Name: class, Tests: 1, Errors: 1, Time: "0",
-				Cases: []junitCase{{Class: class, Name: "verdict", Error: p}},
-			})
+			s := ci.Suite{Name: junitClassName(o.Scenario, o.Number), Seconds: "0"}
+			s.Add(ci.Case{Name: "verdict", Verdict: run.Inconclusive, Message: o.fullReason(), Type: o.status()})
+			suites = append(suites, s)
 		}
 	}
-	return writeXML(w, xml)
+	return ci.WriteSuites(w, suites...)
 }
 
 // writeCombinedSummary writes one Markdown page for several runs, truncated to maxBytes.
