@@ -131,3 +131,14 @@ func toFloat64(v any) (float64, bool) {
 	}
 	return 0, false
 }
+
+// Plural returns a count with its noun, such as "1 node", "2 nodes" or "2 processes". noun is in the singular.
+func Plural(n int, noun string) string {
+	switch {
+	case n == 1:
+		return "1 " + noun
+	case strings.HasSuffix(noun, "ss"):
+		return strconv.Itoa(n) + " " + noun + "es"
+	}
+	return strconv.Itoa(n) + " " + noun + "s"
+}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"brownout/internal/nearest"
+	"brownout/internal/quantity"
 )
 
 // A Cluster describes the cluster that selectors are validated against.
@@ -108,7 +109,7 @@ func (w Word) check(in Cluster, known []string) error {
 		if len(scope) < in.Replicas() {
 			among = "replica set or group"
 		}
-		return errorf("%s matches no node in a %s of %s", w.Name, among, pluralize(len(scope.Replicas()), "node"))
+		return errorf("%s matches no node in a %s of %s", w.Name, among, quantity.Plural(len(scope.Replicas()), "node"))
 	}
 	return nil
 }
@@ -159,7 +160,7 @@ func (in Cluster) CheckNode(name string) error {
 	if numbered == nil {
 		return errorf("there is no %s: the nodes have names", name).withHint("use %s", in.Nodes.Hint())
 	}
-	return errorf("there is no %s: the cluster has %s", name, pluralize(len(numbered), "node")).withHint("%s",
+	return errorf("there is no %s: the cluster has %s", name, quantity.Plural(len(numbered), "node")).withHint("%s",
 		numbered.Hint())
 }
 
@@ -168,7 +169,7 @@ func (in Cluster) CheckShard(number string) error {
 	if i, err := strconv.Atoi(number); err == nil && i >= 0 && i < in.Shards {
 		return nil
 	}
-	err := errorf("there is no shard %s: the cluster has %s", number, pluralize(in.Shards, "shard"))
+	err := errorf("there is no shard %s: the cluster has %s", number, quantity.Plural(in.Shards, "shard"))
 	if in.Shards > 1 {
 		return err.withHint("shard 0 to shard %d", in.Shards-1)
 	}
@@ -186,7 +187,7 @@ func (s Split) Check(in Cluster) error {
 	taken := minSelected(Split{Groups: s.Groups[:last]}.Words(), len(in.Nodes.Scope(Word{}).Replicas()))
 	sidecars := in.Nodes.Where(func(n Member) bool { return !n.Serves && !n.Job && !n.Shorthand })
 	if s.Groups[last].Is(Others) && taken >= replicas+len(sidecars) {
-		return errorf("split %q leaves no node for others in a cluster of %s", s.Text, pluralize(replicas, "node"))
+		return errorf("split %q leaves no node for others in a cluster of %s", s.Text, quantity.Plural(replicas, "node"))
 	}
 	seen := map[string]int{}
 	for i, g := range s.Groups {
@@ -211,11 +212,4 @@ func (s Split) Check(in Cluster) error {
 		}
 	}
 	return nil
-}
-
-func pluralize(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return strconv.Itoa(n) + " " + what + "s"
 }

@@ -14,6 +14,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
+	"brownout/internal/quantity"
 )
 
 const (
@@ -190,7 +191,7 @@ func (g damageRecord) verify(d fault.Dose) (changes []string, allFlipped int, er
 			changes = append(changes, fmt.Sprintf("%s cut from %d to %d bytes", name, was.size, is.size))
 		case how == "flip" && is.size == was.size && flipped == bitsToFlip(d):
 			changes = append(changes, fmt.Sprintf("%s of %s flipped, from the block at %d on",
-				fault.Plural(flipped, "bit"), name, changed[0]))
+				quantity.Plural(flipped, "bit"), name, changed[0]))
 		case how == "stale" && is.size == was.size && len(changed) == 1 && old != nil &&
 			bytes.Equal(old.block(changed[0], damageBlockBytes), is.block(changed[0], damageBlockBytes)):
 			changes = append(changes, fmt.Sprintf("the block at %d of %s has its older content", changed[0], name))

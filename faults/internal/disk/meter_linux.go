@@ -16,6 +16,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -164,7 +165,7 @@ func opName(op faultfs.Op) string {
 }
 
 // formatOpCount formats a count of operations.
-func formatOpCount(n int, op faultfs.Op) string { return fault.Plural(n, opName(op)) }
+func formatOpCount(n int, op faultfs.Op) string { return quantity.Plural(n, opName(op)) }
 
 // A failureRateMeter measures the fraction of operations that fail or return corrupt data.
 type failureRateMeter struct {
@@ -222,7 +223,7 @@ func newDiskFullMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, err
 func newBitFlipMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	flips := max(int(d.Float("bits")), 1)
 	m := &failureRateMeter{wantFraction: d.Float("percent") / 100, effectText: fmt.Sprintf("returned data with %s flipped",
-		fault.Plural(flips, "bit"))}
+		quantity.Plural(flips, "bit"))}
 	return m.addProbers(b, site, faultfs.Read, func(data, written []byte, err error) any {
 		if err != nil {
 			return unexpectedResult{err.Error()}
@@ -236,9 +237,9 @@ func newBitFlipMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, erro
 		}
 		// A bit that is flipped twice is unchanged, so an even number of flips may be missing.
 		if n > flips || (flips-n)%2 != 0 {
-			return unexpectedResult{fault.Plural(n, "bit") + " flipped"}
+			return unexpectedResult{quantity.Plural(n, "bit") + " flipped"}
 		}
-		return fault.Plural(n, "bit") + " flipped"
+		return quantity.Plural(n, "bit") + " flipped"
 	})
 }
 

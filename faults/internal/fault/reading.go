@@ -188,11 +188,3 @@ func (w Spans) Count(times []time.Time) (n int) {
 
 // Signed is like [Short], but always prints a sign. It formats a difference from the baseline.
 func Signed(d time.Duration) string { return strings.Replace("+"+Short(d), "+-", "-", 1) }
-
-// Plural formats a count of a regular noun: "1 link", "2 links", "2 processes".
-func Plural(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return strings.Replace(fmt.Sprintf("%d %ss", n, noun), "sss", "sses", 1)
-}

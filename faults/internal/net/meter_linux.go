@@ -11,6 +11,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 	"brownout/internal/wire"
@@ -180,9 +181,9 @@ func sampleLinks(links []fault.Link) (some []fault.Link) {
 // 600 links".
 func (m *linkMeter) describeProbed(n int, noun string) string {
 	if len(m.links) < len(m.allFaultLinks) {
-		return fmt.Sprintf("%d of %s", n, fault.Plural(len(m.allFaultLinks), noun))
+		return fmt.Sprintf("%d of %s", n, quantity.Plural(len(m.allFaultLinks), noun))
 	}
-	return fault.Plural(n, noun)
+	return quantity.Plural(n, noun)
 }
 
 func (m *linkMeter) openProbes() (err error) {

@@ -12,6 +12,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 	"brownout/internal/wire"
@@ -201,7 +202,7 @@ func (t *rateTraceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 		"bits_per_s": measured / float64(max(steps, 1)), "asked_bits_per_s": requested / float64(max(steps, 1)),
 		"steps": steps, "steps_off": missed, "n": trains,
 	}
-	why := fmt.Sprintf("bandwidth follows the trace in %d of %s", steps-missed, fault.Plural(steps, "measured step"))
+	why := fmt.Sprintf("bandwidth follows the trace in %d of %s", steps-missed, quantity.Plural(steps, "measured step"))
 	if len(shown) > 0 {
 		why += "; " + strings.Join(shown, ", ")
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/quantity"
 	"brownout/internal/sys/tcpdiag"
 )
 
@@ -183,7 +184,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		"n": len(m.conns.probes), "tcp_conns": len(m.tcp.baselineConns), "tcp_gone": len(m.tcp.baselineConns) - left,
 	}
 	why := fmt.Sprintf("%s on %s; %d of the target's %d connections were closed",
-		fault.Plural(resets, "reset"), fault.Plural(len(m.conns.probes), "probe connection"),
+		quantity.Plural(resets, "reset"), quantity.Plural(len(m.conns.probes), "probe connection"),
 		len(m.tcp.baselineConns)-left,
 		len(m.tcp.baselineConns))
 	return fault.Judge(values, why, bad)

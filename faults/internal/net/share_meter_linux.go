@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 	"brownout/internal/sys/netns"
@@ -294,7 +295,7 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 	}
 	why := fmt.Sprintf("%.4g%% of probes %s (requested %.4g%%); %d of %d, expected %.3g%%, sigma %.2g, %s%s",
 		100*all.fraction(), m.effect.adjective, 100*asked, all.k, all.n, 100*want, 100*sd,
-		fault.Plural(len(m.links)-masked, "link"),
+		quantity.Plural(len(m.links)-masked, "link"),
 		m.tcp.summarize(values))
 	if m.checksums != nil {
 		m.checksums.check(damaged, values, &bad)
@@ -480,7 +481,7 @@ func (m *firstLossMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	values := map[string]any{"hits": all.k, "n": all.n}
 	return judgeWithFindings(values, fmt.Sprintf("%d of %d probes lost (requested the first %d packets); %s",
 		all.k, all.n,
-		m.requestedLosses, fault.Plural(len(m.links), "link")), bad, few)
+		m.requestedLosses, quantity.Plural(len(m.links), "link")), bad, few)
 }
 
 func (m *firstLossMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {

@@ -12,6 +12,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 	"brownout/internal/sys/proc"
@@ -202,8 +203,8 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if undone {
 		run.Undone.Mark(values.Values)
 	}
-	why := fmt.Sprintf("%s of %s exited; ", fault.Plural(len(m.oldProcs), "process"),
-		fault.Plural(len(killed), "node")) +
+	why := fmt.Sprintf("%s of %s exited; ", quantity.Plural(len(m.oldProcs), "process"),
+		quantity.Plural(len(killed), "node")) +
 		fmt.Sprintf("down for %s, not serving for %s so far",
 			fault.Short(stats.Quantile(down, 1)), fault.Short(stats.Quantile(silent, 1)))
 	if m.gracePeriod > 0 {

@@ -9,6 +9,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
+	"brownout/internal/quantity"
 )
 
 // A namedKillMeter verifies that the processes selected by name have exited, and counts the other processes that
@@ -90,7 +91,7 @@ func (m *namedKillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 	if bad != nil {
 		return fault.No(values, "%s", strings.Join(bad, "; "))
 	}
-	return fault.Yes(values, "%s named %q exited; %d of %d others ran on", fault.Plural(victims, "process"), m.name,
+	return fault.Yes(values, "%s named %q exited; %d of %d others ran on", quantity.Plural(victims, "process"), m.name,
 		m.survivors, len(slices.Concat(m.otherPids...)))
 }
 
@@ -109,7 +110,7 @@ func (m *namedKillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 			return fault.No(values, "%s is not ready", n.Name())
 		}
 	}
-	return fault.Yes(values, "%s; %s ran throughout", how, fault.Plural(survivors, "other process"))
+	return fault.Yes(values, "%s; %s ran throughout", how, quantity.Plural(survivors, "other process"))
 }
 
 func (m *namedKillMeter) Close() error {

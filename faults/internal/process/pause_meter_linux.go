@@ -11,6 +11,7 @@ import (
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
+	"brownout/internal/quantity"
 	"brownout/internal/stats"
 )
 
@@ -171,7 +172,7 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		return fault.Reading{Values: values}, fault.Answer{Why: why + strings.Join(bad, "; ")}, nil
 	}
 	why += fmt.Sprintf("paused for %s (requested %s); p50 of %s", fault.Short(stats.Quantile(all, 0.5)),
-		fault.Short(m.requestedQuantile(0.5, len(all))), fault.Plural(len(all), m.Signal.Gap))
+		fault.Short(m.requestedQuantile(0.5, len(all))), quantity.Plural(len(all), m.Signal.Gap))
 	if m.nextLength != nil {
 		why += fmt.Sprintf("; longest %s (requested %s)",
 			fault.Short(stats.Quantile(all, 1)), fault.Short(m.requestedQuantile(1, len(all))))
@@ -224,7 +225,7 @@ func (m *pauseMeter) checkPauses(observed, reported []time.Duration, statsErr er
 		}
 		if got < want-early || got > want+late {
 			return fmt.Sprintf("paused for %s (requested %s); %s of %s, tolerance -%s +%s", fault.Short(got),
-				fault.Short(want), quantileName(q), fault.Plural(len(observed), m.Signal.Gap),
+				fault.Short(want), quantileName(q), quantity.Plural(len(observed), m.Signal.Gap),
 				fault.Short(early), fault.Short(late))
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/clock"
 	"brownout/faults/internal/fault"
+	"brownout/internal/quantity"
 	"brownout/internal/sys/wallclock"
 	"brownout/kvserver"
 )
@@ -252,7 +253,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		samples += cmp.Or(l.Processes, clock.Samples)
 		source := fmt.Sprintf("n=%d TIME replies", clock.Samples)
 		if l.Processes > 0 {
-			source = "read by " + fault.Plural(l.Processes, "process")
+			source = "read by " + quantity.Plural(l.Processes, "process")
 		}
 		if request.Rate == 0 {
 			got, want := l.Off-m.baseline[i].Off, time.Duration(request.OffsetNS)

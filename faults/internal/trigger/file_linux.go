@@ -11,6 +11,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 )
 
 // A fileTrigger waits for a file operation in the node's fault-injecting file system, slowfs.
@@ -89,7 +90,7 @@ func describeSimilarCalls(want *plan.Trigger, before, now []faultfs.Tally) (out 
 			text += " (previous: " + k.Previous + ")"
 		}
 		if count[k] > 0 {
-			out = append(out, text+", "+fault.Plural(int(count[k]), "time"))
+			out = append(out, text+", "+quantity.Plural(int(count[k]), "time"))
 		} else {
 			out = append(out, text+", only before the trigger was armed")
 		}

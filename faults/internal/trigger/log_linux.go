@@ -15,6 +15,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 )
 
 const (
@@ -151,7 +152,7 @@ func (t *logTrigger) Similar(context.Context) []string {
 	for _, f := range forms {
 		when := "only before the trigger was armed"
 		if f.countSinceArmed > 0 {
-			when = fault.Plural(f.countSinceArmed, "time")
+			when = quantity.Plural(f.countSinceArmed, "time")
 		}
 		out = append(out, fmt.Sprintf("log line, %s: %s", when, excerpt(f.line, f.end)))
 	}

@@ -12,6 +12,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/sys/symbols"
 )
 
@@ -82,5 +83,5 @@ func describeTooFew(seen, nth int) []string {
 	if seen == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the event itself, %s (nth: %d)", fault.Plural(seen, "time"), nth)}
+	return []string{fmt.Sprintf("the event itself, %s (nth: %d)", quantity.Plural(seen, "time"), nth)}
 }

@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/shard"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -112,7 +113,7 @@ const maxListedItems = 10
 func (r Report) WriteText(w io.Writer) {
 	line := hunt.NewPrinter(w)
 	line("Tested", "%s on %s in %s (%d per hour)",
-		hunt.Counted(r.Tested, "crash point"), hunt.Counted(r.Runs, "cluster"), hunt.Seconds(r.Took), r.PerHour)
+		quantity.Plural(r.Tested, "crash point"), quantity.Plural(r.Runs, "cluster"), hunt.Seconds(r.Took), r.PerHour)
 	line("Coverage", "%s", r.Coverage)
 	for _, phase := range phases {
 		kinds := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return k.Phase != phase })
@@ -121,13 +122,13 @@ func (r Report) WriteText(w io.Writer) {
 		}
 	}
 	if n := r.Coverage.Identical; n > 0 {
-		line("Identical", "%s needed no restart, since another point left the same disk", hunt.Counted(n, "point"))
+		line("Identical", "%s needed no restart, since another point left the same disk", quantity.Plural(n, "point"))
 	}
 	if r.FirstStart != "" && r.FirstStart != firstStartRepeatable {
 		line("Start", "%s", r.FirstStart)
 	}
 	if n := r.Coverage.Unverified; n > 0 {
-		line("Unverified", "%s fired without a verified fault; not counted as tried", hunt.Counted(n, "point"))
+		line("Unverified", "%s fired without a verified fault; not counted as tried", quantity.Plural(n, "point"))
 	}
 	var never []string
 	for _, k := range r.Kinds {
@@ -166,13 +167,13 @@ func (r Report) failedPoints() (failed []string) {
 }
 
 func (c Coverage) String() string {
-	kinds := hunt.Counted(c.Seen, "kind") + " of file operation"
+	kinds := quantity.Plural(c.Seen, "kind") + " of file operation"
 	if c.Points == 0 {
 		return kinds + ", no crash points"
 	}
-	text := fmt.Sprintf("%d of %s, %d of %s", c.Tried, kinds, c.PointsTried, hunt.Counted(c.Points, "crash point"))
+	text := fmt.Sprintf("%d of %s, %d of %s", c.Tried, kinds, c.PointsTried, quantity.Plural(c.Points, "crash point"))
 	if c.NeverFired > 0 {
-		text += "; " + hunt.Counted(c.NeverFired, "kind") + " never fired"
+		text += "; " + quantity.Plural(c.NeverFired, "kind") + " never fired"
 	}
 	return text
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -47,7 +48,7 @@ func (l *Lab) Suspect(all *Findings, f Failure) error {
 	if known, err := l.recordIfKnown(all, f); known {
 		return err
 	}
-	l.Logf("failure after %s: %s; saved in %s", cmp.Or(f.Point, Counted(f.Plans, "plan")), f.Why, f.Run)
+	l.Logf("failure after %s: %s; saved in %s", cmp.Or(f.Point, quantity.Plural(f.Plans, "plan")), f.Why, f.Run)
 	if f.Kind == findingKindOf(run.ReplicasDiffer) {
 		// An ordinary run compares the replicas only at its end, and further load may overwrite the difference.
 		for i, c := range f.Cases {
@@ -179,7 +180,7 @@ func (l *Lab) dismissFailure(all *Findings, f Failure, tries int) (err error) {
 	l.dismissalsBySymptom[f.symptomKey()]++
 	l.search.Dismiss(f.Point)
 	f.Tries = tries
-	f.Shrunk = "not reproduced in " + Counted(tries, "ordinary run")
+	f.Shrunk = "not reproduced in " + quantity.Plural(tries, "ordinary run")
 	if tries == 0 {
 		f.Shrunk = "not confirmed, since the ordinary runs were inconclusive"
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -148,7 +149,7 @@ func (h *Hunter) newJob(s Session) *Job {
 func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
 	return fmt.Sprintf("%s, %d in progress; %d of %d combinations",
-		Counted(r.Plans, "plan"), h.plansInProgress.Load(), r.Cells-len(r.Never), r.Cells), 0
+		quantity.Plural(r.Plans, "plan"), h.plansInProgress.Load(), r.Cells-len(r.Never), r.Cells), 0
 }
 
 // Dismiss implements [Search]. It does nothing, because a hunt has no crash points.
@@ -173,7 +174,7 @@ func (h *Hunter) recordRun(s Session, r Round, o Played) error {
 	case o.Kept:
 		h.updateReport()
 		h.Logf("%s: no violation in %s (%d in total); %s",
-			r.Label, Counted(len(s.Plans), "plan"), h.tally.Plans, h.Report.coverageSummary())
+			r.Label, quantity.Plural(len(s.Plans), "plan"), h.tally.Plans, h.Report.coverageSummary())
 		if o.EndedEarly != "" {
 			h.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 		}

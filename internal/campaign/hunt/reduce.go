@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -117,10 +118,10 @@ func (r *shrinker) shrink(ctx context.Context) (err error) {
 	faults, actions := splitFaultsAndActions(r.smallest.Faults)
 	left := "no faults"
 	if len(faults) > 0 {
-		left = Counted(len(faults), "fault")
+		left = quantity.Plural(len(faults), "fault")
 	}
 	if len(actions) > 0 {
-		left += " and " + Counted(len(actions), "action")
+		left += " and " + quantity.Plural(len(actions), "action")
 	}
 	r.finding.Shrunk = fmt.Sprintf("shrunk to %s in %d attempts", left, r.tries)
 	if cutShort {

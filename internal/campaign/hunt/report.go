@@ -209,18 +209,10 @@ func First(i int, head string) string { return []string{head, ""}[min(i, 1)] }
 // Seconds formats a duration in nanoseconds, rounded to whole seconds.
 func Seconds(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
 
-// Counted returns n followed by the noun in singular or plural, such as "1 plan" or "3 plans".
-func Counted(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
-}
-
 // WriteText prints the report as text.
 func (r Report) WriteText(w io.Writer) {
 	line := NewPrinter(w)
-	line("Tested", "%s on %s in %s (%.0f per hour)", Counted(r.Plans, "plan"), Counted(r.Runs, "cluster"),
+	line("Tested", "%s on %s in %s (%.0f per hour)", quantity.Plural(r.Plans, "plan"), quantity.Plural(r.Runs, "cluster"),
 		Seconds(r.Took), float64(r.Plans)/time.Duration(r.Took).Hours())
 	if r.Compared > 0 {
 		line("", "replicas were compared after %d of them", r.Compared)
@@ -231,9 +223,9 @@ func (r Report) WriteText(w io.Writer) {
 		case m.Plans == 0:
 			line("", "%-17s not run", displayStateName(m.Moment))
 		case !m.Known:
-			line("", "%-17s %s; unknown whether it was reached", displayStateName(m.Moment), Counted(m.Plans, "plan"))
+			line("", "%-17s %s; unknown whether it was reached", displayStateName(m.Moment), quantity.Plural(m.Plans, "plan"))
 		default:
-			line("", "%-17s reached by %d of %s", displayStateName(m.Moment), m.Met, Counted(m.Plans, "plan"))
+			line("", "%-17s reached by %d of %s", displayStateName(m.Moment), m.Met, quantity.Plural(m.Plans, "plan"))
 		}
 	}
 	for i, kind := range slices.Sorted(maps.Keys(r.Actions)) {
@@ -297,7 +289,7 @@ func (f Findings) Print(line Printer, unit string) {
 		if f.Guarantee.Text != "" {
 			line("Guarantee", "%s", f.Guarantee.Text)
 		}
-		line("", "after %s and %s, in %s", Seconds(f.After), Counted(f.Plans, unit), f.Run)
+		line("", "after %s and %s, in %s", Seconds(f.After), quantity.Plural(f.Plans, unit), f.Run)
 		if f.Shrunk != "" {
 			line("", "%s", f.Shrunk)
 		}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"brownout/internal/quantity"
 )
 
 // A Search is a hunt or a crashtest. [Lab.Drive] calls its methods, and [Job.Take], from a single goroutine.
@@ -84,7 +86,7 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 		return err
 	}
 	if fit := l.capClusters(l.Jobs); fit < l.Jobs {
-		l.Logf("the limit of open files (ulimit -n) allows only %s at a time", Counted(fit, "cluster"))
+		l.Logf("the limit of open files (ulimit -n) allows only %s at a time", quantity.Plural(fit, "cluster"))
 	}
 	limit = l.capClusters(limit)
 	d := &searchDriver{Lab: l, findings: all, endedJobs: make(chan endedJob), lastLogged: time.Now()}
@@ -204,7 +206,7 @@ func (d *searchDriver) finishJob(e endedJob) error {
 // showProgress redraws the status line, and logs it periodically.
 func (d *searchDriver) showProgress() {
 	line, done := d.search.Progress()
-	line += "; " + Counted(d.running, "cluster")
+	line += "; " + quantity.Plural(d.running, "cluster")
 	switch {
 	case !d.Continues(0):
 		line += "; finishing"

@@ -59,7 +59,7 @@ func ActionImpact(a run.Action) string {
 		p50 = Duration(a.Before.P50) + " → " + p50
 		p99 = Duration(a.Before.P99) + " → " + p99
 	}
-	return fmt.Sprintf("p50 %s, p99 %s, %s", p50, p99, pluralize(int(a.Errors), "error"))
+	return fmt.Sprintf("p50 %s, p99 %s, %s", p50, p99, quantity.Plural(int(a.Errors), "error"))
 }
 
 // printActionsMarkdown prints the "Actions" section of summary.md.

@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/analysis/historyformat"
 	hist "brownout/internal/history"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -77,11 +78,11 @@ func LossCount(d run.Durability) string {
 	for _, l := range d.Lost {
 		keys[l.Key] = true
 	}
-	on := pluralize(len(keys), "key")
+	on := quantity.Plural(len(keys), "key")
 	if d.Unlisted > 0 {
 		on = "at least " + on
 	}
-	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, pluralize(d.Acknowledged, "acknowledged write"),
+	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, quantity.Plural(d.Acknowledged, "acknowledged write"),
 		on)
 }
 
@@ -103,7 +104,7 @@ func LossGroups(d run.Durability) (groups []string) {
 		rest -= l.Writes
 	}
 	if rest > 0 && groups != nil {
-		groups = append(groups, pluralize(rest, "other"))
+		groups = append(groups, quantity.Plural(rest, "other"))
 	}
 	return groups
 }

@@ -44,7 +44,7 @@ func newCycle(v run.Conflict) *Cycle {
 	for i, d := range v.Cycle {
 		lines := slices.Concat([]string{d.Name}, d.Steps[:min(len(d.Steps), maxSteps)])
 		if more := len(d.Steps) - maxSteps; more > 0 {
-			lines = append(lines, "and "+pluralize(more, "more step"))
+			lines = append(lines, "and "+quantity.Plural(more, "more step"))
 		}
 		if !v.Untimed {
 			lines[0] += ", ended at " + quantity.At(v.Steps[i].At)

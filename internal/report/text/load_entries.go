@@ -27,7 +27,7 @@ func describePlannedRepeat(p *plan.Plan) []string {
 	if p.Repeat == nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s, every %s", pluralize(p.Repeat.Times, "time"), quantity.Duration(p.Repeat.Every))}
+	return []string{fmt.Sprintf("%s, every %s", quantity.Plural(p.Repeat.Times, "time"), quantity.Duration(p.Repeat.Every))}
 }
 
 // printLoadEntries prints each scheduled change of the load, with its verification and its recovery time.

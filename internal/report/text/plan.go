@@ -81,7 +81,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 
 func printPlanCluster(b *printer, p *plan.Plan) {
 	t := p.Target
-	b.printField("Cluster", "%s of %s%s", pluralize(t.Nodes, "node"), t.Kind, withLabel("; ", formatSettings(t.Config)))
+	b.printField("Cluster", "%s of %s%s", quantity.Plural(t.Nodes, "node"), t.Kind, withLabel("; ", formatSettings(t.Config)))
 	printPlanGroups(b, t)
 	if t.Downstream != nil {
 		b.printField("", "write-through cache%s", withLabel(": ", formatSettings(t.Downstream)))
@@ -162,7 +162,7 @@ func describePlanLoad(l plan.Load) []string {
 	if l.Preload {
 		preloaded = ", preloaded"
 	}
-	clients := pluralize(l.Clients, "client")
+	clients := quantity.Plural(l.Clients, "client")
 	if l.PoolSize() > l.Clients {
 		clients += fmt.Sprintf(" (up to %d)", l.PoolSize())
 	}
@@ -170,7 +170,7 @@ func describePlanLoad(l plan.Load) []string {
 		joinNonEmpty(", ", withLabel("workload ", l.Kind), formatSettings(l.Settings), rate, clients,
 			"endpoints "+l.Endpoints, "timeout "+quantity.Duration(l.Timeout), retries),
 		fmt.Sprintf("%s; %s (%s), %s values",
-			strings.Join(mix, ", "), pluralize(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),
+			strings.Join(mix, ", "), quantity.Plural(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),
 	}, describeHTTPRequests(l.HTTP)...)
 }
 
@@ -251,12 +251,4 @@ func labelIfNonZero[T ~int64 | ~float64](label string, v T, format func(T) strin
 		return ""
 	}
 	return label + format(v)
-}
-
-// pluralize returns a count with its noun, as in "1 node" or "3 nodes".
-func pluralize(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
 }

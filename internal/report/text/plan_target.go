@@ -13,7 +13,7 @@ import (
 func printPlanGroups(b *printer, t plan.Target) {
 	layout := t.Layout()
 	for _, g := range t.Groups {
-		nodes := pluralize(g.Count, "node")
+		nodes := quantity.Plural(g.Count, "node")
 		if g.Hostname == "" {
 			nodes = layout.InGroup(g.Name).Hint()
 		}

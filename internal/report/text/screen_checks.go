@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -198,12 +199,12 @@ func (s *shortReport) consistencyRow() verdictRow {
 	row := s.checkRow("linearizable", c.Verdict, c.Why)
 	switch c.Verdict {
 	case "ok":
-		row.value = pluralize(c.Ops, "operation") + ", " + pluralize(c.Keys, "key")
+		row.value = quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key")
 	case "illegal":
 		row.value = c.Why
 		if c.IllegalKeys > 0 && c.Conflicts > 0 {
-			row.value = fmt.Sprintf("%s on %d of %s", pluralize(c.Conflicts, "conflict"), c.IllegalKeys,
-				pluralize(c.Keys, "key"))
+			row.value = fmt.Sprintf("%s on %d of %s", quantity.Plural(c.Conflicts, "conflict"), c.IllegalKeys,
+				quantity.Plural(c.Keys, "key"))
 		}
 	}
 	return row
@@ -214,7 +215,7 @@ func (s *shortReport) durabilityRow() verdictRow {
 	row := s.checkRow("durable", d.Verdict, d.Why)
 	switch {
 	case d.Verdict == "ok":
-		row.value = joinNonEmpty(", ", pluralize(d.Acknowledged, "write"), d.Brief)
+		row.value = joinNonEmpty(", ", quantity.Plural(d.Acknowledged, "write"), d.Brief)
 		row.notes = []string{d.Caveat}
 	case d.Verdict == "lost":
 		row.value = ""

@@ -77,7 +77,7 @@ func (s *shortReport) printLatencyNotes() {
 		s.printLine("  ", fmt.Sprintf("most frequent error (%d×): %s", all[0].Count, all[0].Text), rows)
 	}
 	if t := s.result.Load.Tool; t != nil && t.Restarts > 0 {
-		s.printLine("  ", fmt.Sprintf("load tool: %s, %d after a failure", pluralize(t.Restarts, "restart"),
+		s.printLine("  ", fmt.Sprintf("load tool: %s, %d after a failure", quantity.Plural(t.Restarts, "restart"),
 			t.Failures), rows)
 	}
 	if s.density >= densityClippedNotes {
@@ -90,7 +90,7 @@ func (s *shortReport) printLatencyNotes() {
 	}
 	if resent > 0 {
 		s.printLine("  ", fmt.Sprintf("%s refused and repeated, in %d sends; latency spans them all",
-			pluralize(int(resent), "request"), sends), rows)
+			quantity.Plural(int(resent), "request"), sends), rows)
 	}
 	if requests := formatP99ByRequest(s.result); requests != "" {
 		s.printLine("  ", requests, rows)

@@ -136,9 +136,9 @@ func faultLocation(f run.Fault) string {
 	nodes := strings.Join(f.Nodes, ", ")
 	links := strings.Contains(nodes, ">")
 	if len(f.Nodes) > 3 && links {
-		nodes = pluralize(len(f.Nodes), "link")
+		nodes = quantity.Plural(len(f.Nodes), "link")
 	} else if len(f.Nodes) > 3 {
-		nodes = pluralize(len(f.Nodes), "node")
+		nodes = quantity.Plural(len(f.Nodes), "node")
 	}
 	switch {
 	case strings.ContainsAny(f.Selector, "→|"):

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"brownout/internal/escape"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -99,7 +100,7 @@ func (t Terminal) History(w io.Writer, name string, c run.Consistency) error {
 	b := t.newPrinter()
 	b.printf("%s\n", path.Clean(name))
 	if c.Engine == "" && c.Checks != nil {
-		b.printf("  %s, model %s\n", pluralize(c.Ops, "operation"), c.Model)
+		b.printf("  %s, model %s\n", quantity.Plural(c.Ops, "operation"), c.Model)
 	} else {
 		printConsistency(b, markHistoryIfUnchecked(c))
 	}
@@ -124,7 +125,7 @@ func HistoryReason(c run.Consistency) string {
 	case len(c.Violations) > 0:
 		return "not linearizable: " + c.Violations[0].Label + withLabel(" on ", c.Violations[0].Key)
 	case c.Verdict == "ok":
-		return "linearizable (" + pluralize(c.Ops, "operation") + ", " + pluralize(c.Keys, "key") + ")"
+		return "linearizable (" + quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key") + ")"
 	}
 	return cmp.Or(c.Why, c.Verdict)
 }
@@ -156,7 +157,7 @@ func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
 		reason = "every run passed"
 	}
 	if missing > 0 {
-		subject += "; " + pluralize(missing, "run") + " not started"
+		subject += "; " + quantity.Plural(missing, "run") + " not started"
 	}
 	if verdict == string(run.Pass) && code != 0 {
 		verdict = string(run.Inconclusive)

@@ -45,7 +45,7 @@ func Cluster(t run.Target) string {
 	if launcherPattern.MatchString(name) {
 		name = ""
 	}
-	return pluralize(t.Nodes, "node") + withLabel(" of ", joinNonEmpty(" ", name, t.Version))
+	return quantity.Plural(t.Nodes, "node") + withLabel(" of ", joinNonEmpty(" ", name, t.Version))
 }
 
 func printExpectations(b *printer, r run.Result) {
@@ -187,14 +187,14 @@ func formatCheckDetails(verdict, numbers, why string) string {
 }
 
 func describeDurability(d run.Durability) string {
-	return formatCheckDetails(d.Verdict, pluralize(d.Acknowledged, "acknowledged write"), d.Why)
+	return formatCheckDetails(d.Verdict, quantity.Plural(d.Acknowledged, "acknowledged write"), d.Why)
 }
 
 // maxListedViolations is the maximum number of conflicts, and of lost writes, that terminal output lists.
 const maxListedViolations = 5
 
 func printConsistency(b *printer, c run.Consistency) {
-	numbers := pluralize(c.Ops, "operation") + ", " + pluralize(c.Keys, "key")
+	numbers := quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key")
 	if b.Details {
 		numbers += fmt.Sprintf(", model %s, engine %s, %s CPU time", c.Model, c.Engine, Duration(c.CPU))
 	}
@@ -204,14 +204,14 @@ func printConsistency(b *printer, c run.Consistency) {
 	b.printf("  %s  %s\n", b.formatCheck("linearizable", c.Verdict), formatCheckDetails(c.Verdict, numbers, c.Why))
 	if n := c.Counts; n.Unknown+n.Reads+n.Writes > 0 {
 		b.printf("      %s, %s, %d with unknown outcome (%.2g %%)\n",
-			pluralize(n.Reads, "read"), pluralize(n.Writes, "acknowledged write"), n.Unknown, n.UnknownShare*100)
+			quantity.Plural(n.Reads, "read"), quantity.Plural(n.Writes, "acknowledged write"), n.Unknown, n.UnknownShare*100)
 	}
 	if c.NilReads > 0 {
 		b.printf("      ignored: %s of nil; they constrain nothing in Knossos' histories, and "+
-			"--init nil includes them\n", pluralize(c.NilReads, "read"))
+			"--init nil includes them\n", quantity.Plural(c.NilReads, "read"))
 	}
 	if c.OldReads > 0 {
-		b.printf("      ignored: %s of old revisions\n", pluralize(c.OldReads, "read"))
+		b.printf("      ignored: %s of old revisions\n", quantity.Plural(c.OldReads, "read"))
 	}
 	listed := c.Violations[:min(len(c.Violations), maxListedViolations)]
 	if !b.Details {
@@ -421,7 +421,7 @@ func printPhases(b *printer, r run.Result) {
 	for _, p := range r.Phases {
 		if n := p.Ops["all"].Late; n > 0 {
 			b.printf("  late in %s: %s succeeded after the timeout, which counts as an error\n", p.Name,
-				pluralize(int(n), "operation"))
+				quantity.Plural(int(n), "operation"))
 		}
 	}
 	if r.Load.Tool == nil {
@@ -432,7 +432,7 @@ func printPhases(b *printer, r run.Result) {
 // printClientErrors prints the most frequent client errors.
 func printClientErrors(b *printer, all []run.ClientError) {
 	for _, e := range all {
-		b.printf("  client error, %s: %s (%s)\n", pluralize(int(e.Count), "time"), shorten(e.Text, 200), e.Outcome)
+		b.printf("  client error, %s: %s (%s)\n", quantity.Plural(int(e.Count), "time"), shorten(e.Text, 200), e.Outcome)
 	}
 }
 

@@ -21,7 +21,7 @@ func Summarized(r run.Result) bool {
 func ToolWords(t run.Tool) string {
 	words := shorten(strings.Join(strings.Fields(t.Command), " "), 100)
 	if t.Restarts > 0 {
-		words += fmt.Sprintf("; %s, %d after a failure", pluralize(t.Restarts, "restart"), t.Failures)
+		words += fmt.Sprintf("; %s, %d after a failure", quantity.Plural(t.Restarts, "restart"), t.Failures)
 	}
 	if t.Dropped > 0 {
 		words += fmt.Sprintf("; %d packets not captured", t.Dropped)
