@@ -64,7 +64,7 @@ bench-kv: build ## benchmark kvserver against etcd (built from the module proxy)
 
 bugs: ## the full versions of sampled tests: every broken store, every planted bug (BUGRUNS runs without it), every fault undone, 50 kills (root, 40 min)
 	@BROWNOUT_BUGS=1 $(GO) test ./internal/dev/brokenstore -count=1 -v -timeout 5h
-	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestFeaturesCombine|TestPlantedBugs|TestExternalSQLGroundTruth|TestNoFaultThatIsUndonePasses|TestKilledAtAnyInstant' -count=1 -v -timeout 5h
+	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestEveryCommandSupportsOrRejectsEachScenarioFeature|TestPlantedBugs|TestExternalSQLVerdict|TestFaultRevertedByAnotherProcess|TestKillingBrownout' -count=1 -v -timeout 5h
 
 blindtest: dev ## accuracy of the diagnosis on CASES (120) random faults and CAUSES (60) other causes, from SEED; PAIRS=1: two at once; TARGET=nats,redis: other stores; AGAIN="DIR…": score recorded runs (root, 45 min)
 	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(CAUSES),--causes $(CAUSES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
@@ -86,7 +86,7 @@ bpf: ## compile the BPF programs into their committed objects (clang-14, llvm-14
 
 generate: ## regenerate every part of the manual that comes from the code
 	@BROWNOUT_GENERATE=1 $(GO) test -count=1 -p 1 -run TestGenerated ./internal/dev/doctest ./internal/report/export ./cmd/brownout
-	@$(GO) test ./kvserver -run 'TestManual$$' -update
+	@$(GO) test ./kvserver -run 'TestReadmeTablesMatchTheCode$$' -update
 
 screenshots: build ## record the tutorial's run again, for the manual's results and screenshot (root, chromium, a quiet host)
 	@.ci/screenshots && $(MAKE) --no-print-directory generate

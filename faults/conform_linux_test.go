@@ -148,27 +148,27 @@ const ms = int64(time.Millisecond)
 
 func TestNetworkFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
-	providersConform(t, "net.")
+	checkProviderConformance(t, "net.")
 }
 
 func TestGCLockCodecAndClockFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
-	providersConform(t, "gc.", "lock.", "codec.", "clock.")
+	checkProviderConformance(t, "gc.", "lock.", "codec.", "clock.")
 }
 
 func TestProcessAndDiskDelayFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
-	providersConform(t, "process.", "disk.")
+	checkProviderConformance(t, "process.", "disk.")
 }
 
 // This test must not run concurrently with others, because its meter measures CPU time.
 func TestExclusiveNoisyNeighbourIsInjectedVerifiedAndHealed(t *testing.T) {
-	providersConform(t, "neighbour.")
+	checkProviderConformance(t, "neighbour.")
 }
 
-// providersConform runs the conformance test on the providers of all kinds of fault whose names begin with one of the
+// checkProviderConformance runs the conformance test on the providers of all kinds of fault whose names begin with one of the
 // given prefixes.
-func providersConform(t *testing.T, prefixes ...string) {
+func checkProviderConformance(t *testing.T, prefixes ...string) {
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	follower := "n3"

@@ -12,7 +12,7 @@ import (
 
 // Each fault is injected twice. With half of the requested intensity, its meter must not verify it. With the full
 // intensity, its meter must not report a heal while the fault is still active.
-func TestHalfADoseIsNotTheWhole(t *testing.T) {
+func TestFaultsInjectedAtHalfIntensityAreNotVerified(t *testing.T) {
 	t.Parallel()
 	for _, families := range [][]string{{"disk", "clock"}, {"process", "gc", "lock", "codec"}} {
 		t.Run(strings.Join(families, " "), func(t *testing.T) {

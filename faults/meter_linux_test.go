@@ -14,7 +14,7 @@ import (
 
 // No fault is injected, so no meter may verify its fault. This is what makes a run inconclusive if its faults had no
 // effect.
-func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
+func TestNetworkAndKillFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -27,7 +27,7 @@ func checkNotVerified(
 	}
 }
 
-// No fault is injected, so no meter may verify its fault. The table leaves out the kinds in TestHalfADoseIsNotTheWhole,
+// No fault is injected, so no meter may verify its fault. The table leaves out the kinds in TestFaultsInjectedAtHalfIntensityAreNotVerified,
 // since a meter that rejects half of the intensity also rejects an absent fault.
 func TestCPUMemoryAndProcessFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	t.Parallel()

@@ -17,8 +17,8 @@ import (
 
 const readmeFile = "README.md"
 
-// TestManual checks that the generated tables in README.md match the code; -update rewrites them.
-func TestManual(t *testing.T) {
+// TestReadmeTablesMatchTheCode checks that the generated tables in README.md match the code; -update rewrites them.
+func TestReadmeTablesMatchTheCode(t *testing.T) {
 	old, err := os.ReadFile(readmeFile)
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestManual(t *testing.T) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s does not say what the code does; go test ./kvserver -run TestManual -update", readmeFile)
+		t.Errorf("%s does not say what the code does; go test ./kvserver -run TestReadmeTablesMatchTheCode -update", readmeFile)
 	}
 	example := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(text)
 	if _, err := ParseConfig([]byte(example[1])); err != nil {
@@ -49,9 +49,9 @@ func TestManual(t *testing.T) {
 	}
 }
 
-// TestManualDocumentsEveryErrorPrefix checks that README.md explains every error prefix in the source, since clients
+// TestReadmeDocumentsEveryErrorPrefix checks that README.md explains every error prefix in the source, since clients
 // act on the prefix.
-func TestManualDocumentsEveryErrorPrefix(t *testing.T) {
+func TestReadmeDocumentsEveryErrorPrefix(t *testing.T) {
 	text, err := os.ReadFile(readmeFile)
 	if err != nil {
 		t.Fatal(err)

@@ -276,7 +276,7 @@ func (c matrixCell) check(t *testing.T) (measured bool) {
 
 // By default, the test validates a sample of combinations in which every pair of features occurs. "make bugs" validates
 // every combination.
-func TestFeaturesCombineOrAreRejectedWithAReason(t *testing.T) {
+func TestEveryCommandSupportsOrRejectsEachScenarioFeature(t *testing.T) {
 	if testing.Short() {
 		t.Skip("validates hundreds of cells: left out by -short")
 	}

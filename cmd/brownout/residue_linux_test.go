@@ -177,7 +177,7 @@ expect: [linearizable]
 
 // The test kills brownout with SIGKILL at random instants of a run that uses every fault injection mechanism, and
 // checks that no host resources remain.
-func TestKilledAtAnyInstantBrownoutLeavesNoHostResources(t *testing.T) {
+func TestKillingBrownoutAtAnyMomentLeavesNoHostResources(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	rounds := 6 // `make bugs` runs more rounds

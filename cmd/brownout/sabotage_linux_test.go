@@ -67,7 +67,7 @@ var (
 // The test reverts an active fault from outside brownout, as another program on the host might, with at least one case
 // for each fault family. Each run must be inconclusive, name the fault, and give the fault as the reason. Each run
 // takes 8 s, so only two cases run by default; `make bugs` runs all of them.
-func TestNoFaultThatIsUndonePassesAsVerified(t *testing.T) {
+func TestFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 	sampled := os.Getenv("BROWNOUT_BUGS") == ""
 	if sampled { // the two default cases use little CPU time
 		t.Parallel()

@@ -62,7 +62,7 @@ func TestExternalSQLDatabasesSatisfyTheirDocumentedIsolationLevels(t *testing.T)
 
 // The test varies the isolation level and the durability settings of the example databases, and checks that each
 // verdict matches the known behaviour of that configuration.
-func TestExternalSQLGroundTruthMatchesVerdictForEachIsolationLevel(t *testing.T) {
+func TestExternalSQLVerdictMatchesEachDocumentedIsolationLevel(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("takes minutes; run make bugs")
 	}

@@ -20,9 +20,9 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// TestRunsInAContainer checks that a container's processes move to [Leaf] while brownout's groups exist, and move back
+// TestCgroupsCanBeCreatedInsideAContainer checks that a container's processes move to [Leaf] while brownout's groups exist, and move back
 // afterwards. It re-executes the test binary as the first process of a container.
-func TestRunsInAContainer(t *testing.T) {
+func TestCgroupsCanBeCreatedInsideAContainer(t *testing.T) {
 	if os.Getenv(inContainerEnv) != "" {
 		runContainerChecks(t)
 		return
@@ -40,13 +40,13 @@ func TestRunsInAContainer(t *testing.T) {
 		return ""
 	}})
 	dir := filepath.Join(v2.dir, uniqueGroupName(t))
-	cmd, err := cgrouptest.Container(t.Context(), dir, "/proc/self/exe", "-test.run=^TestRunsInAContainer$", "-test.v")
+	cmd, err := cgrouptest.Container(t.Context(), dir, "/proc/self/exe", "-test.run=^TestCgroupsCanBeCreatedInsideAContainer$", "-test.v")
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd.Env = append(os.Environ(), inContainerEnv+"=1")
 	out, err := cmd.CombinedOutput()
-	if err != nil || !bytes.Contains(out, []byte("--- PASS: TestRunsInAContainer")) {
+	if err != nil || !bytes.Contains(out, []byte("--- PASS: TestCgroupsCanBeCreatedInsideAContainer")) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	// A child of the container's first process may still be exiting.
