@@ -29,8 +29,8 @@ func Cancellable(ctx context.Context) bool {
 }
 
 func (d *deadlineContext) Deadline() (time.Time, bool) { return d.deadline, true }
-func (d *deadlineContext) Done() <-chan struct{}       { return d.start().Done() }
-func (d *deadlineContext) Err() error                  { return d.start().Err() }
+func (d *deadlineContext) Done() <-chan struct{}       { return d.startTimer().Done() }
+func (d *deadlineContext) Err() error                  { return d.startTimer().Err() }
 
 // Value forwards to the timer's context, so that derived contexts can attach to the timer without a goroutine.
 func (d *deadlineContext) Value(key any) any {
@@ -40,8 +40,8 @@ func (d *deadlineContext) Value(key any) any {
 	return nil
 }
 
-// start starts the deadline timer unless it is already running, and returns the context that the timer cancels.
-func (d *deadlineContext) start() context.Context {
+// startTimer starts the deadline timer unless it is already running, and returns the context that the timer cancels.
+func (d *deadlineContext) startTimer() context.Context {
 	if d.timerCtx.Load() == nil {
 		ctx, cancel := context.WithDeadline(context.Background(), d.deadline)
 		if !d.timerCtx.CompareAndSwap(nil, &timedContext{ctx, cancel}) {

@@ -60,7 +60,7 @@ func (s Spec) lostOps(known spoolIndex, last int64, until time.Duration) iter.Se
 			if kind.IsRead() {
 				continue
 			}
-			for try := known.next(row.Op); try <= s.Load.Retries; try++ {
+			for try := known.firstUnrecordedAttempt(row.Op); try <= s.Load.Retries; try++ {
 				sent := stream.retryRow(row, row.Op+int64(try)*history.Again)
 				op := history.Op{
 					ID: sent.Op, Client: client, Key: row.Key, Kind: kind, Outcome: history.Unknown,
@@ -161,9 +161,9 @@ type spoolIndex struct {
 	lastFailedAttempt map[int64]int // index of the latest attempt of each operation that did not succeed
 }
 
-// next returns the index of the operation's first attempt that may have been sent but is not in the spool. It returns
-// math.MaxInt if the operation succeeded.
-func (k spoolIndex) next(op int64) int {
+// firstUnrecordedAttempt returns the index of the operation's first attempt that may have been sent but is not in the
+// spool. It returns math.MaxInt if the operation succeeded.
+func (k spoolIndex) firstUnrecordedAttempt(op int64) int {
 	if op/64 >= int64(len(k.attemptedOps)) || k.attemptedOps[op/64]&(1<<(op%64)) == 0 {
 		return 0
 	}
