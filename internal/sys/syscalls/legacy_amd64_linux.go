@@ -1,3 +1,5 @@
+//go:build amd64
+
 package syscalls
 
 import "golang.org/x/sys/unix"

@@ -1,3 +1,5 @@
+//go:build arm64
+
 package syscalls
 
 // legacyCalls is empty, because arm64 has none of the system calls that newer ones have replaced.
