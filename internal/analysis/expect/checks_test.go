@@ -1,6 +1,7 @@
 package expect
 
 import (
+	"slices"
 	"testing"
 
 	"brownout/internal/run"
@@ -41,6 +42,63 @@ func TestCheckRunOnSeveralNodesTakesWorstVerdict(t *testing.T) {
 		checks := []run.Check{{Name: "sum on n1", Verdict: tt.onN1}, {Name: "sum on n2", Verdict: tt.onN2}}
 		if got := EvalCheck("sum", checks); got.Verdict != tt.want {
 			t.Errorf("%s on n1 and %s on n2: got %s, want %s", tt.onN1, tt.onN2, got.Verdict, tt.want)
+		}
+	}
+}
+
+func TestCheckNameMapsGeneralExpectationsToTheWorkloadsOwnChecks(t *testing.T) {
+	for workload, want := range map[string][]string{ // the checks for linearizability, durability and a named check
+		"kv":     {"linearizable", "durable", "sum"},
+		"lease":  {"exclusive", "exclusive", "sum"},
+		"stream": {"ordered", "complete", "sum"},
+		"queue":  {"linearizable", "complete", "sum"},
+		"txn":    {"strict serializable", "durable", "sum"},
+	} {
+		var got []string
+		for _, s := range []Sentence{{Check: Linearizable}, {Check: Durable}, {Check: Named, Name: "sum"}} {
+			got = append(got, s.CheckName(workload))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", workload, got, want)
+		}
+	}
+}
+
+func TestCheckNamesAreSortedAndUnique(t *testing.T) {
+	names := checkNames()
+	if !slices.IsSorted(names) || len(slices.Compact(slices.Clone(names))) != len(names) {
+		t.Errorf("names = %q", names)
+	}
+}
+
+func TestExpectationTakesItsReasonFromTheFirstOfTheWorstChecks(t *testing.T) {
+	const nothing = "nothing observed: the history has no data for the check sum"
+	for _, tt := range []struct {
+		name   string
+		checks []run.Check
+		want   run.Expectation
+	}{
+		{
+			"only a check with a longer name",
+			[]run.Check{{Name: "summary", Verdict: run.Pass}},
+			run.Expectation{Verdict: run.Inconclusive, Reason: run.NothingSeen, Why: nothing},
+		},
+		{
+			"a violation",
+			[]run.Check{{Name: "sum", Verdict: run.Violation, Reason: run.WriteLost, Why: "lost"}},
+			run.Expectation{Verdict: run.Fail, Why: "lost"},
+		},
+		{
+			"two failures",
+			[]run.Check{
+				{Name: "sum on n1", Verdict: run.Fail, Reason: run.CheckFailed, Why: "first"},
+				{Name: "sum on n2", Verdict: run.Fail, Reason: run.CheckFailed, Why: "second"},
+			},
+			run.Expectation{Verdict: run.Fail, Reason: run.CheckFailed, Why: "first"},
+		},
+	} {
+		if got := EvalCheck("sum", tt.checks); got != tt.want {
+			t.Errorf("%s: got %+v, want %+v", tt.name, got, tt.want)
 		}
 	}
 }

@@ -1,7 +1,10 @@
 package expect
 
 import (
+	"math"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
@@ -60,5 +63,163 @@ func TestFailsUnknownErrorsAndAbortsEachCountMatchingOperations(t *testing.T) {
 		if got.Verdict != run.Fail || got.Observed == nil || *got.Observed != want {
 			t.Errorf("%s: got %s (%s), want a failure with %g operations", name, got.Verdict, got.Why, want)
 		}
+	}
+}
+
+// An outcome is the verdict of an expectation and its explanation.
+type outcome struct {
+	Verdict run.Verdict
+	Reason  run.Reason
+	Why     string
+}
+
+func passed(why string) outcome    { return outcome{run.Pass, "", why} }
+func failed(why string) outcome    { return outcome{run.Fail, "", why} }
+func tooLittle(why string) outcome { return outcome{run.Inconclusive, run.TooLittle, why} }
+
+func checkOutcome(t *testing.T, text string, source metric.Source, want outcome) {
+	t.Helper()
+	e := parseAndEval(t, text, source)
+	if diff := cmp.Diff(want, outcome{e.Verdict, e.Reason, e.Why}); diff != "" {
+		t.Errorf("%s (-want +got):\n%s", text, diff)
+	}
+}
+
+// sourceWithReading returns a source in which every series and catch-up time has the given value and bounds.
+func sourceWithReading(value, low, high float64) metric.Source {
+	r := metric.Reading{Value: value, Low: low, High: high, N: 9, Of: "n1", What: "samples"}
+	source := newFakeSource()
+	source.Series = func(metric.Series, []metric.Span) metric.Reading { return r }
+	source.CatchUp = func(metric.Series, []metric.Fault) metric.Reading { return r }
+	return source
+}
+
+func TestImpreciseValueDecidesOnlyIfItsWholeRangeAgrees(t *testing.T) {
+	const (
+		fsync = "max(fsync) 12ms on n1 during f1 (9 samples), limit "
+		lag   = "max(lag) 12 on n1 during f1 (9 samples), limit "
+		only  = "; but the data show only that it is "
+		finer = "; target.disk: slowfs has finer buckets"
+	)
+	coarse := sourceWithReading(12e6, 8e6, 16e6)
+	for _, tt := range []struct {
+		text   string
+		source metric.Source
+		want   outcome
+	}{
+		{"max(fsync) during f1 > 8ms", coarse, passed(fsync + "> 8ms")}, // A bucket excludes its lower bound.
+		{"max(fsync) during f1 <= 16ms", coarse, passed(fsync + "<= 16ms")},
+		{"max(fsync) during f1 < 16ms", coarse, tooLittle(fsync + "< 16ms" + only + "between 8ms and 16ms" + finer)},
+		{
+			"max(fsync) during f1 < 14ms", sourceWithReading(12e6, 8e6, 15e6),
+			tooLittle(fsync + "< 14ms" + only + "between 8ms and 15ms"),
+		},
+		{"max(lag) during f1 = 12", sourceWithReading(12, 8, 16), tooLittle(lag + "= 12" + only + "between 8 and 16")},
+		{"max(lag) during f1 = 12", sourceWithReading(12, 12, 12), passed(lag + "= 12")},
+		{
+			"max(lag) during f1 < 99",
+			sourceWithReading(12, 12, math.Inf(1)), tooLittle(lag + "< 99" + only + "more than 12"),
+		},
+	} {
+		checkOutcome(t, tt.text, tt.source, tt.want)
+	}
+}
+
+func TestExplanationShowsTheLimitInTheUnitOfTheMetric(t *testing.T) {
+	source := sourceWithReading(2048, 2048, 2048)
+	checkOutcome(t, "max(memory) during f1 < 1MiB", source,
+		passed("max(memory) 2KiB on n1 during f1 (9 samples), limit < 1MiB"))
+	checkOutcome(t, "rate(io.write_bytes) during f1 < 1KiB/s", source,
+		failed("rate(io.write_bytes) 2KiB/s on n1 during f1 (9 samples), limit < 1KiB/s"))
+}
+
+func TestRelativeLimitNeedsAUsableReference(t *testing.T) {
+	completing := func(n int64) metric.Source {
+		source := newFakeSource()
+		source.Completed = func(metric.Ops, []metric.Span) int64 { return n }
+		return source
+	}
+	// No operation is due in the fault phase of this run.
+	nothingDue := newFakeSource()
+	nothingDue.Count = func(_ metric.Ops, spans []metric.Span) metric.Counts {
+		if spans[0].Start == 10*sec {
+			return metric.Counts{}
+		}
+		return metric.Counts{OK: 600}
+	}
+	noBaseline := newFakeSource()
+	noBaseline.Phases = noBaseline.Phases[2:]
+	shortBaseline := newFakeSource()
+	shortBaseline.Phases[1].Start = 10*sec - sec/10
+	for _, tt := range []struct {
+		text   string
+		source metric.Source
+		want   outcome
+	}{
+		{"p50 during f1 < 2x baseline", noBaseline, tooLittle("the run has no baseline")},
+		{"p50 during f1 < 2x baseline", shortBaseline, tooLittle("only 10 operations in baseline; p50 needs 20")},
+		{"throughput during f1 > 0.5x baseline", completing(19), tooLittle("only 19 operations in baseline")},
+		{
+			"throughput during f1 > 0.5x baseline", completing(20),
+			passed("throughput 2/s during f1 (n=20) vs 2.5/s in baseline (n=20): 0.8x, limit > 0.5x"),
+		},
+		{
+			"throughput in recovery > 2x fault",
+			completing(0), tooLittle("throughput was 0 in fault: nothing to compare with"),
+		},
+		{
+			"throughput in recovery > 2x fault", nothingDue,
+			failed("throughput 100/s in recovery (n=600) vs 90/s in fault (n=1800): 1.11x, limit > 2x"),
+		},
+		{
+			"max(lag) during f1 < 2x baseline", sourceWithReading(0, 0, 0),
+			tooLittle("max(lag) was 0 on n1 in baseline (9 samples): nothing to compare with"),
+		},
+		{
+			"max(lag) during f1 < 2x baseline", sourceWithReading(4, 4, 4),
+			passed("max(lag) 4 on n1 during f1 (9 samples) vs 4 on n1 in baseline (9 samples): 1x, limit < 2x"),
+		},
+	} {
+		tt.source.Faults = tt.source.Faults[:1]
+		checkOutcome(t, tt.text, tt.source, tt.want)
+	}
+}
+
+func TestOnlyAnOperationMetricWithoutAPeriodNeedsAFaultPhase(t *testing.T) {
+	source := sourceWithReading(4, 4, 4)
+	source.Phases = source.Phases[:2]
+	checkOutcome(t, "time_to_recover(f1) < 2s", source, passed("f1: back to baseline 1.5s after the heal, limit < 2s"))
+	unverified := outcome{run.Inconclusive, run.FaultNotSeen, "f1 disk.delay had no verified effect"}
+	source.Faults[0].Bit = run.BitNo
+	checkOutcome(t, "p50 < 1s", source, unverified)
+	source.Faults = nil
+	checkOutcome(t, "p50 < 1s", source, tooLittle("the run has no such period (during faults)"))
+	checkOutcome(t, "p50 in baseline < 1s", source, passed("p50 2ms in baseline (n=800), limit < 1s"))
+	checkOutcome(t, "max(lag) < 5", source, passed("max(lag) 4 on n1 in run (9 samples), limit < 5"))
+}
+
+func TestRoleChangeIsMentionedOnceAndOnlyForOperationMetrics(t *testing.T) {
+	source := sourceWithReading(4, 4, 4)
+	repetition := source.Faults[1]
+	repetition.ID = "f2.2"
+	source.Faults = append(source.Faults, repetition)
+	for text, want := range map[string]string{
+		"p50 during f2 < 1s":       "p50 22ms during f2 (n=1000), limit < 1s (f2: n1 no longer leads)",
+		"max(lag) during f2 < 5":   "max(lag) 4 on n1 during f2 (9 samples), limit < 5",
+		"time_to_recover(f2) < 1s": "f2: back to baseline 500ms after the heal, limit < 1s",
+	} {
+		checkOutcome(t, text, source, passed(want))
+	}
+}
+
+func TestUnfinishedRecoveryMissesALimitThatTheRunReached(t *testing.T) {
+	source := newFakeSource()
+	source.Faults[0].Recovery = -1
+	want := run.Expectation{
+		Text: "time_to_recover(f1) < 16s", Verdict: run.Fail, Limit: new(16e9), Unit: "ns",
+		Why: "f1 had not recovered when the run ended 16s after the heal, limit < 16s",
+	}
+	if diff := cmp.Diff(want, parseAndEval(t, want.Text, source)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

@@ -35,3 +35,15 @@ func TestRecoveryExpectationPassesOnlyIfRunRecoveredAsStated(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveryClaimIsInconclusiveWithoutAVerifiedFaultOrAFix(t *testing.T) {
+	const beforeFix = "recovery before the fix is metastable"
+	source := newFakeSource()
+	checkOutcome(t, beforeFix, source, tooLittle("the run has no recovery phase after a fault, load entry or action"))
+	source.Recovery = &run.Recovery{Class: run.Recovered}
+	checkOutcome(t, beforeFix, source,
+		outcome{run.Inconclusive, run.FixNotSeen, "no fix was applied after the last trigger had ended"})
+	source.Faults[0].Bit = run.BitNo
+	checkOutcome(t, "recovers", source,
+		outcome{run.Inconclusive, run.FaultNotSeen, "f1 disk.delay had no verified effect"})
+}

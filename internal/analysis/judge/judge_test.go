@@ -224,25 +224,25 @@ func TestJudgeMatchesGoldenResults(t *testing.T) {
 // wantReasons maps the names of some cases of TestJudgeReturnsVerdictAndReasonForEachKindOfRun to their expected reason
 // codes.
 var wantReasons = map[string]run.Reason{
-	"a healthy run passes":                                             run.Held,
-	"an expectation is missed":                                         run.Missed,
-	"an edited value is a violation":                                   run.NotLinearizable,
-	"a missed expectation of a starved testbed proves nothing":         run.TestbedLate,
-	"a noisy host":                                                     run.HostBusy,
-	"a missed expectation on a host that is busy":                      run.HostBusy,
-	"a part of the testbed died":                                       run.TestbedBroken,
-	"a node that nobody killed died":                                   run.NodeEnded,
-	"interrupted":                                                      run.WasInterrupted,
-	"a fault that the user healed":                                     run.ChangedByHand,
-	"a run that ended early":                                           run.EndedEarly,
-	"a fault that did not take effect as requested":                    run.FaultNotSeen,
-	"a fault without a measurement":                                    run.FaultUnmeasured,
-	"a fault that was never injected":                                  run.FaultNotFired,
-	"a fault that was not verified as healed":                          run.FaultNotHealed,
-	"no final read of a key":                                           run.Undecided,
-	"an empty history":                                                 run.NothingSeen,
-	"an unsteady baseline matters where something is compared with it": run.Unsteady,
-	"an expectation that nobody understands":                           run.NotUnderstood,
+	"a healthy run":        run.Held,
+	"a missed expectation": run.Missed,
+	"a read of a value that was never written to its key": run.NotLinearizable,
+	"a missed expectation with a late load generator":     run.TestbedLate,
+	"a missed expectation on a noisy host":                run.HostBusy,
+	"a missed expectation on a moderately busy host":      run.HostBusy,
+	"a testbed process exited":                            run.TestbedBroken,
+	"a node crashed":                                      run.NodeEnded,
+	"an interrupted run":                                  run.WasInterrupted,
+	"a fault that the user healed early":                  run.ChangedByHand,
+	"a run that ended early":                              run.EndedEarly,
+	"a fault that did not take effect as requested":       run.FaultNotSeen,
+	"a fault without a measurement":                       run.FaultUnmeasured,
+	"a fault that was never injected":                     run.FaultNotFired,
+	"a fault that was not verified as healed":             run.FaultNotHealed,
+	"a written key without a final read":                  run.Undecided,
+	"an empty history":                                    run.NothingSeen,
+	"a relative limit with an unsteady baseline":          run.Unsteady,
+	"an expectation that cannot be parsed":                run.NotUnderstood,
 }
 
 func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
@@ -266,20 +266,20 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 		want   run.Verdict
 		why    string
 	}{
-		{"a healthy run passes", func(*fakeRun) {}, run.Pass, "5 of 5 expectations met, linearizable (605 operations, 5 keys), 5 acknowledged writes kept"},
-		{"an expectation is missed", missed, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
-		{"an edited value is a violation", func(st *fakeRun) { st.ops[420].Result = st.ops[1].Value }, run.Violation, "not linearizable: phantom value: k0: "},
+		{"a healthy run", func(*fakeRun) {}, run.Pass, "5 of 5 expectations met, linearizable (605 operations, 5 keys), 5 acknowledged writes kept"},
+		{"a missed expectation", missed, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
+		{"a read of a value that was never written to its key", func(st *fakeRun) { st.ops[420].Result = st.ops[1].Value }, run.Violation, "not linearizable: phantom value: k0: "},
 		{"a lost write is a violation, even where no expectation names it", func(st *fakeRun) {
 			st.plan.Expect = nil
 			st.ops[604].Result = st.ops[4].Value
 		}, run.Violation, "not linearizable, 79 of 400 acknowledged writes lost: lost acknowledged write: k4: "},
 		{"a violation stands even if the testbed was starved", func(st *fakeRun) { starved(st); st.ops[420].Result = nil }, run.Violation, "not linearizable"},
-		{"a missed expectation of a starved testbed proves nothing", func(st *fakeRun) { starved(st); missed(st) }, run.Inconclusive, "testbed starved: the load generator was late by 15.1ms at p99 (limit 10ms)"},
+		{"a missed expectation with a late load generator", func(st *fakeRun) { starved(st); missed(st) }, run.Inconclusive, "testbed starved: the load generator was late by 15.1ms at p99 (limit 10ms)"},
 		{
 			"dropped operations mean a starved testbed", func(st *fakeRun) { st.event(run.LoadEnded).Data["dropped"] = 20 },
 			run.Inconclusive, "testbed starved: 20 of 620 scheduled operations were never sent",
 		},
-		{"a noisy host", func(st *fakeRun) {
+		{"a missed expectation on a noisy host", func(st *fakeRun) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.41
 			st.event(run.HostNoise).Phase = "baseline"
 			missed(st)
@@ -298,7 +298,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.9
 			st.event(run.HostNoise).Phase = "before"
 		}, run.Pass, "5 of 5 expectations met"},
-		{"a missed expectation on a host that is busy", func(st *fakeRun) {
+		{"a missed expectation on a moderately busy host", func(st *fakeRun) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.2
 			st.event(run.HostNoise).Phase = "recovery"
 			missed(st)
@@ -323,7 +323,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			steal(st, 0.6, "fault")
 			st.plan.Faults[0].Kind, st.plan.Expect[2].Text = "cpu.contend", "p99(put) during cpu.contend < 1x baseline"
 		}, run.Fail, "p99(put) during cpu.contend < 1x baseline: "},
-		{"a disk that stands still under a fault of disks", func(st *fakeRun) { stall(st, "fault"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
+		{"a host disk stall during a disk fault", func(st *fakeRun) { stall(st, "fault"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
 		{"met expectations on a host whose disk stalls", func(st *fakeRun) { stall(st, "baseline") }, run.Pass, "5 of 5 expectations met"},
 		{"met expectations on a host that is busy", func(st *fakeRun) { st.event(run.HostNoise).Data["foreign_cpu"] = 0.2 }, run.Pass, "5 of 5 expectations met"},
 		{
@@ -336,11 +336,11 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			run.Inconclusive,
 			"testbed starved: the link emulator was overloaded and dropped 3 packets",
 		},
-		{"a part of the testbed died", func(st *fakeRun) { st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"}) }, run.Inconclusive, "the testbed failed: the wire exited"},
+		{"a testbed process exited", func(st *fakeRun) { st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"}) }, run.Inconclusive, "the testbed failed: the wire exited"},
 		{"a testbed failure with a multi-line message", func(st *fakeRun) {
 			st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "n1 is not ready: it does not answer; the end of its log:\nline\nline"})
 		}, run.Inconclusive, "the testbed failed: n1 is not ready: it does not answer"},
-		{"a node that nobody killed died", func(st *fakeRun) {
+		{"a node crashed", func(st *fakeRun) {
 			st.addEvent(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "exit code 2\npanic: boom", Data: run.Pack(run.ExitData{Code: 2})})
 			st.addEvent(run.Event{T: 13 * s, Type: run.TestbedFailed, Text: "the nodes did not settle"})
 			missed(st)
@@ -356,8 +356,8 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 		{"a planned fault killed a node", func(st *fakeRun) {
 			st.addEvent(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Expected: true})})
 		}, run.Pass, "5 of 5"},
-		{"interrupted", func(st *fakeRun) { st.addEvent(run.Event{T: 9 * s, Type: run.Interrupted, Text: "Ctrl-C"}); missed(st) }, run.Inconclusive, "interrupted: Ctrl-C"},
-		{"a fault that the user healed", func(st *fakeRun) {
+		{"an interrupted run", func(st *fakeRun) { st.addEvent(run.Event{T: 9 * s, Type: run.Interrupted, Text: "Ctrl-C"}); missed(st) }, run.Inconclusive, "interrupted: Ctrl-C"},
+		{"a fault that the user healed early", func(st *fakeRun) {
 			st.addEvent(run.Event{T: 9 * s, Type: run.FaultRemoved, Fault: "f1", Kind: "disk.delay", Nodes: []string{"n3"}})
 			missed(st)
 		}, run.Inconclusive, "changed by hand: the user healed f1 disk.delay early, at 9s"},
@@ -385,7 +385,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			run.Inconclusive,
 			"fault f1 disk.delay was not verified as healed",
 		},
-		{"no final read of a key", func(st *fakeRun) { st.ops = st.ops[:604] }, run.Inconclusive, "durability undecided: no final read of 1 keys with acknowledged writes: [k4]"},
+		{"a written key without a final read", func(st *fakeRun) { st.ops = st.ops[:604] }, run.Inconclusive, "durability undecided: no final read of 1 keys with acknowledged writes: [k4]"},
 		{"a workload that reads nothing", func(st *fakeRun) {
 			for i := range st.ops {
 				if o := &st.ops[i]; o.Phase == "" && (o.Kind == history.Get || o.Kind == history.CAS) {
@@ -414,7 +414,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 				}
 			}
 		}, run.Pass, "3 of 3 expectations met"},
-		{"an unsteady baseline matters where something is compared with it", func(st *fakeRun) {
+		{"a relative limit with an unsteady baseline", func(st *fakeRun) {
 			st.ops = slices.DeleteFunc(st.ops,
 				func(o history.Op) bool { return o.Phase == "" && o.Due > 2*s && o.Due < 4*s && o.Kind == history.Get })
 			for i := range st.ops {
@@ -423,7 +423,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 				}
 			}
 		}, run.Inconclusive, "the baseline was not steady: "},
-		{"an expectation that nobody understands", func(st *fakeRun) { st.plan.Expect[2].Text = "p99(put) is nice" }, run.Inconclusive, "p99(put) is nice: "},
+		{"an expectation that cannot be parsed", func(st *fakeRun) { st.plan.Expect[2].Text = "p99(put) is nice" }, run.Inconclusive, "p99(put) is nice: "},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := newHealthyRun()

@@ -103,3 +103,115 @@ func TestBugSearchRunToleratesNodeExitDuringDiskError(t *testing.T) {
 		})
 	}
 }
+
+func TestExitIsAttributedToADiskErrorThatReachedTheSameProcess(t *testing.T) {
+	diskError := func(at int64, kind run.EventType) run.Event {
+		return run.Event{T: at, Type: kind, Fault: "f1", Kind: diskErrorFaultKind, Nodes: []string{"n2"}}
+	}
+	start := func(at int64, node string) run.Event { return run.Event{T: at, Type: run.NodeStarted, Node: node} }
+	fired := diskError(2*s, run.FaultFired)
+	healed := diskError(4*s, run.FaultHealed)
+	trigger := run.Event{T: 2 * s, Type: run.TriggerFired, Fault: "f1", Kind: diskErrorFaultKind, Node: "n2"}
+	elsewhere := run.Event{T: 2 * s, Type: run.FaultFired, Fault: "f2", Kind: diskErrorFaultKind, Nodes: []string{"n1"}}
+	delay := run.Event{T: 2 * s, Type: run.FaultFired, Fault: "f3", Kind: "disk.delay", Nodes: []string{"n2"}}
+	for _, tt := range []struct {
+		name   string
+		events []run.Event // n2 exits at 6 s
+		want   bool
+	}{
+		{"no fault", nil, false},
+		{"an active fault", []run.Event{fired}, true},
+		{"a fault at the time of the exit", []run.Event{diskError(6*s, run.FaultFired)}, true},
+		{"a later fault", []run.Event{diskError(6*s+1, run.FaultFired)}, false},
+		{"only the trigger was recorded", []run.Event{trigger}, true},
+		{"a fault on another node", []run.Event{elsewhere}, false},
+		{"a fault of another kind", []run.Event{delay}, false},
+		{"a restart while the fault is active", []run.Event{fired, start(3*s, "n2")}, true},
+		{"a restart at the heal", []run.Event{fired, healed, start(4*s, "n2")}, true},
+		{"a restart after the heal", []run.Event{fired, healed, start(5*s, "n2")}, false},
+		{"a restart of another node", []run.Event{fired, healed, start(5*s, "n1")}, true},
+		{"no restart after the heal", []run.Event{fired, healed, {T: 5 * s, Type: run.NodeReady, Node: "n2"}}, true},
+		{
+			"a restart after an injection that failed at once",
+			[]run.Event{fired, diskError(2*s, run.FaultFailed), start(5*s, "n2")},
+			false,
+		},
+	} {
+		checkWholeValue(t, tt.name, exitedDuringDiskError(tt.events, node2ExitEvent(6*s, false)), tt.want)
+	}
+}
+
+func TestSearchLimitsDowngradeShortHangsAndGapsOnABusyHost(t *testing.T) {
+	const busy = "gap; but other programs used 90 % of the host's CPU time from 10s to 16s (more than 15 %)"
+	gap := func(verdict string, end int64) run.Progress {
+		return run.Progress{Verdict: verdict, Start: 10 * s, End: end, Why: "gap"}
+	}
+	unknown := func(end int64) run.Progress {
+		return run.Progress{Verdict: verdictUnknown, Reason: run.HostBusy, Start: 10 * s, End: end, Why: busy}
+	}
+	short := gap(progressStalled, 15*s)
+	short.Why = "no write was acknowledged from 10s to 15s"
+	for _, tt := range []struct {
+		name          string
+		otherPrograms float64
+		in, want      run.Progress
+	}{
+		{"a hang as long as the recovery timeout", 0, gap(progressHang, 16*s), gap(progressHang, 16*s)},
+		{"a shorter hang", 0, gap(progressHang, 15*s), short},
+		{"a short gap that is no hang", 0, gap(verdictOK, 11*s), gap(verdictOK, 11*s)},
+		{"a hang with the CPU use at its limit", 0.75, gap(progressHang, 16*s), gap(progressHang, 16*s)},
+		{"a hang on a busy host", 0.9, gap(progressHang, 16*s), unknown(16 * s)},
+		{"the longest allowed stall on a busy host", 0.9, gap(progressStalled, 20*s), gap(progressStalled, 20*s)},
+		{"a longer stall on a busy host", 0.9, gap(progressStalled, 21*s), unknown(21 * s)},
+	} {
+		rec := newSmallRecord(t)
+		rec.plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}
+		part := run.HostPart{Still: run.Still{End: 30 * s}, ForeignCPU: tt.otherPrograms}
+		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{Parts: []run.HostPart{part}}}}
+		rec.applySearchLimits(&tt.in)
+		checkWholeValue(t, tt.name, tt.in, tt.want)
+	}
+}
+
+func TestStallIsCountedFromTheLastNodeStartWithinIt(t *testing.T) {
+	start := func(at int64) run.Event { return run.Event{T: at, Type: run.NodeStarted} }
+	trial := func(at int64) run.Event { return run.Event{T: at, Type: run.TrialStarted} }
+	for _, tt := range []struct {
+		name   string
+		events []run.Event // The stall lasts from 10 s to 20 s.
+		want   int64
+	}{
+		{"a start before the stall", []run.Event{start(9 * s)}, 0},
+		{"two starts", []run.Event{start(11 * s), start(17 * s), {T: 18 * s, Type: run.NodeReady}}, 7 * s},
+		{"a start at the end", []run.Event{start(20 * s)}, 10 * s},
+		{"a start after the end", []run.Event{start(20*s + 1)}, 0},
+		{"a trial that begins at the hang threshold", []run.Event{trial(15 * s), start(17 * s)}, 7 * s},
+		{"a trial that begins later", []run.Event{trial(15*s + 1), start(17 * s)}, 0},
+	} {
+		got := (&record{events: tt.events}).timeUntilLastNodeStart(run.Progress{Start: 10 * s, End: 20 * s})
+		checkWholeValue(t, tt.name, got, tt.want)
+	}
+}
+
+func TestLongStallFailsASearchOnlyWithABuiltInKeyedLoad(t *testing.T) {
+	const why = "gap, longer than any plan and its recovery timeout of 6s"
+	for _, tt := range []struct {
+		name, progress string
+		load           plan.Load
+		verdict        run.Verdict
+		want           finding
+	}{
+		{"a key-value load", progressStalled, plan.Load{}, run.Fail, finding{run.NotRecovered, why}},
+		{"a load tool", progressStalled, plan.Load{Tool: &plan.Tool{}}, run.Inconclusive, finding{run.TooLittle, why}},
+		{"an HTTP load", progressStalled, plan.Load{Kind: plan.HTTPKind}, run.Pass, finding{}},
+		{"a gap that is no stall", verdictOK, plan.Load{}, run.Pass, finding{}},
+	} {
+		j := newSmallJudgement(newSmallRecord(t))
+		j.rec.plan.Load = tt.load
+		j.rec.plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}
+		j.res.Progress = run.Progress{Verdict: tt.progress, End: 11 * s, Why: "gap"}
+		verdict, got := j.longStallVerdict()
+		checkWholeValue(t, tt.name, verdict, tt.verdict)
+		checkWholeValue(t, tt.name, got, tt.want)
+	}
+}

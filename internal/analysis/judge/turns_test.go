@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // If a load is constant within its own time slices, the gaps between the slices must count neither as variation nor as
@@ -35,4 +37,113 @@ func TestGapsBetweenLoadTimeSlicesDoNotAffectBaselineOrThroughput(t *testing.T) 
 	if rec.setRecoveryTimes([]recoveryTimeTarget{{4e9, &got}}, []run.Phase{{Name: "baseline", End: 4e9}}); got != 0 {
 		t.Errorf("recovered %v after a fault that did nothing", time.Duration(got))
 	}
+}
+
+// newTimeSlicedRecord returns a record whose load runs in [0 s, 1 s), [3 s, 5 s), [7 s, 9 s) and so on.
+func newTimeSlicedRecord(t *testing.T, ops ...history.Op) *record {
+	rec := newSmallRecord(t, ops...)
+	rec.plan.Load.Turns = &plan.Turns{Slice: time.Second}
+	return rec
+}
+
+func TestRatesCountOnlyTheTimeSlicesOfTheLoad(t *testing.T) {
+	ops := slices.Concat(okPutsEvery10ms(0, s, 10*ms), okPutsEvery10ms(3*s, 4*s, ms))
+	rec := newTimeSlicedRecord(t, ops...)
+	rec.plan.Target.Config = map[string]string{"shards": "2"}
+	for _, tt := range []struct {
+		name       string
+		start, end int64
+		want       float64
+	}{
+		{"half of the period is the load's", 0, 4 * s, 100},
+		{"all of the period is the load's", 3 * s, 4 * s, 100},
+		{"one reply in the other load's slices", s, 3 * s, 0.5},
+	} {
+		kinds, shards := rec.opMetrics(tt.start, tt.end)
+		got := []float64{kinds[allKinds].Rate, kinds["put"].Rate, shards[0].Rate + shards[1].Rate}
+		checkWholeValue(t, tt.name, got, []float64{tt.want, tt.want, tt.want})
+	}
+	checkWholeValue(t, "measurable time of no period", rec.measurableTime(nil), 0)
+}
+
+func TestSamplesAreTimedByTheClockOfTheLoadsOwnSlices(t *testing.T) {
+	failed := okPutAt(3500*ms, ms)
+	failed.Outcome = history.Fail
+	rec := newTimeSlicedRecord(t, okPutAt(-5*ms, ms), okPutAt(900*ms, s), failed, okPutAt(7*s, ms))
+	all := []stats.Sample{
+		{Latency: ms, OK: true},
+		{Due: 900 * ms, Done: s, Latency: s, OK: true},
+		{Due: 1500 * ms, Done: 1501 * ms, Latency: ms},
+	}
+	checkWholeValue(t, "from the start", slices.Collect(rec.samples(0, 2*s)), all)
+	checkWholeValue(t, "from the end of a slice", slices.Collect(rec.samples(s, 2*s)), all[1:])
+	checkWholeValue(t, "from within a slice", slices.Collect(rec.samples(1200*ms, 2*s)), all[2:])
+	checkStopsAfterFirst(t, rec.samples(0, 2*s))
+}
+
+func TestCorrectedBaselineBandIsNotMixedUpWithTheMeasuredOne(t *testing.T) {
+	base := span{0, 2 * s}
+	for name, correct := range map[string]func(*record){
+		"a stall is subtracted":      func(rec *record) { rec.correction = &correction{stalls: []span{{0, 3 * s}}} },
+		"operations count as served": func(rec *record) { rec.assumeServedIn = []span{{0, 3 * s}} },
+	} {
+		rec := newSmallRecord(t, okPutsEvery10ms(0, 2*s, 5*ms)...)
+		measured := rec.baselineBand(base)
+		checkWholeValue(t, name+": measured", measured, stats.NewBand(rec.samples, base.start, base.end))
+		corrected := *rec
+		correct(&corrected)
+		if corrected.baselineBand(base) == measured {
+			t.Errorf("%s: the band did not change", name)
+		}
+		checkWholeValue(t, name+": cached", rec.index().baselineBands, map[span]stats.Band{base: measured})
+	}
+}
+
+// putsSlowIn returns 100 puts a second for 12 s. They take 50 ms in the given periods, and 1 ms otherwise.
+func putsSlowIn(slow ...span) []history.Op {
+	ops := okPutsEvery10ms(0, 12*s, ms)
+	for i := range ops {
+		if overlapWith(slow, ops[i].Due, ops[i].Due+1) > 0 {
+			ops[i].Return = ops[i].Due + 50*ms
+		}
+	}
+	return ops
+}
+
+func TestRecoveryFromAnEarlyHealFallsBackOnThatOfALaterHeal(t *testing.T) {
+	// The search from the first heal, at 4.05 s, ends soon after the last, at 7.2 s. It moves in steps of 100 ms.
+	for _, tt := range []struct {
+		name        string
+		slow        []span
+		first, last int64
+	}{
+		{"recovered at once", []span{{6 * s, 10 * s}}, 0, 2800 * ms},
+		{"recovered at the last heal", []span{{4 * s, 7200 * ms}}, 3200 * ms, 0},
+		{"recovered for just one second", []span{{4 * s, 7200 * ms}, {8200 * ms, 12 * s}}, 3150 * ms, 0},
+		{"recovered long after the last heal", []span{{4 * s, 10 * s}}, 5950 * ms, 2800 * ms},
+		{"never recovered", []span{{4 * s, 12 * s}}, -1, -1},
+	} {
+		rec := newSmallRecord(t, putsSlowIn(tt.slow...)...)
+		rec.plan.Phases[0].End = 12 * time.Second
+		results := make([]int64, maxHealsSearched+1)
+		heals := []recoveryTimeTarget{{4050 * ms, &results[0]}}
+		for i := int64(1); i <= maxHealsSearched; i++ {
+			heals = append(heals, recoveryTimeTarget{4*s + i*100*ms, &results[i]})
+		}
+		rec.setRecoveryTimes(heals, []run.Phase{{Name: "baseline", End: 4 * s}})
+		checkWholeValue(t, tt.name, []int64{results[0], results[maxHealsSearched]}, []int64{tt.first, tt.last})
+	}
+}
+
+func TestRecoveryTimeIncludesTheTimeSlicesOfTheOtherLoad(t *testing.T) {
+	ops := putsSlowIn(span{4 * s, 5500 * ms}) // from 8 s to 11.5 s on the run's clock
+	for i, o := range ops {
+		ops[i] = okPutAt(int64(plan.Turns{Slice: time.Second}.When(time.Duration(o.Due))), o.Return-o.Due)
+	}
+	rec := newTimeSlicedRecord(t, ops...)
+	rec.plan.Phases[0].End = 24 * time.Second
+	got := []int64{-1, -1, -1}
+	heals := []recoveryTimeTarget{{8 * s, &got[0]}, {13500 * ms, &got[1]}, {23900 * ms, &got[2]}}
+	rec.setRecoveryTimes(heals, []run.Phase{{Name: "baseline", End: 8 * s}})
+	checkWholeValue(t, "recovery times", got, []int64{3500 * ms, 0, -1})
 }

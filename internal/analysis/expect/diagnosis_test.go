@@ -1,0 +1,86 @@
+package expect
+
+import (
+	"testing"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/run"
+)
+
+func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
+	disk := run.Suspect{Culprit: "disk", Node: "n2", Confidence: 0.5}
+	slowdown := func(answer run.Answer, missing []string, suspects ...run.Suspect) run.Diagnosis {
+		slow := run.SlowTime{Start: 11 * sec, End: 15 * sec, Answer: answer, Text: "slow", Suspects: suspects}
+		return run.Diagnosis{Answer: answer, Missing: missing, Slow: []run.SlowTime{slow}}
+	}
+	bottleneck := func(noBaseline bool) run.Diagnosis {
+		return run.Diagnosis{Answer: run.None, Bottleneck: &run.Bottleneck{Text: "the disk", NoBaseline: noBaseline}}
+	}
+	traces := []string{"traces"}
+	named := passed("the diagnosis names disk@n2, confidence 0.50")
+	const noImpact = "no client impact during faults"
+	for _, tt := range []struct {
+		name, text string
+		diagnosis  run.Diagnosis
+		want       outcome
+	}{
+		{"no diagnosis", "diagnosis is none", run.Diagnosis{}, tooLittle("no diagnosis was made")},
+		{
+			"not checked", "diagnosis is none",
+			run.Diagnosis{Answer: run.NotChecked, Missing: traces},
+			tooLittle("no diagnosis was made: traces"),
+		},
+		{"the cause anywhere", "diagnosis is disk", slowdown(run.Named, nil, disk), named},
+		{
+			"the cause on a node with a role", "diagnosis is disk",
+			slowdown(run.Named, nil, run.Suspect{Culprit: "disk", Node: "n1", Role: "leader", Confidence: 1}),
+			passed("the diagnosis names disk@n1 (leader), confidence 1.00"),
+		},
+		{"another node", "diagnosis is disk@n1", slowdown(run.Named, nil, disk), failed("diagnosis: slow")},
+		{"another role", "diagnosis is disk@leader", slowdown(run.Named, nil, disk), failed("diagnosis: slow")},
+		{
+			"another cause despite missing data",
+			"diagnosis is cpu", slowdown(run.Named, traces, disk), failed("diagnosis: slow"),
+		},
+		{"unclear with all data", "diagnosis is disk", slowdown(run.Unclear, nil), failed("diagnosis: slow")},
+		{
+			"unclear with missing data",
+			"diagnosis is disk", slowdown(run.Unclear, traces), tooLittle("the diagnosis lacked traces"),
+		},
+		{"a period that the run lacks", "diagnosis in warmup is disk", slowdown(run.Named, nil, disk), named},
+		{"only a bottleneck", "diagnosis is disk", bottleneck(false), failed(noImpact)},
+		{
+			"only a bottleneck and no baseline", "diagnosis is disk", bottleneck(true),
+			failed(noImpact + ", or no baseline to show it; the bottleneck is the disk"),
+		},
+		{"no cause is expected and no baseline", "diagnosis is none", bottleneck(true), passed(noImpact)},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			source := newFakeSource()
+			source.Phases = source.Phases[1:] // no warm-up
+			source.Diagnosis = tt.diagnosis
+			checkOutcome(t, tt.text, source, tt.want)
+		})
+	}
+}
+
+func TestSlowdownMustOverlapHalfOfItselfOrAQuarterOfThePeriod(t *testing.T) {
+	period := []metric.Span{{Start: 100, End: 120}, {Start: 130, End: 150}}
+	for _, tt := range []struct {
+		name string
+		slow []run.SlowTime
+		want int64 // the start of the slowdown that is found, or 0
+	}{
+		{"half of the slowdown", []run.SlowTime{{Start: 96, End: 104}}, 0},
+		{"more than half", []run.SlowTime{{Start: 97, End: 104}}, 97},
+		{"a quarter of the period", []run.SlowTime{{Start: 1, End: 110}}, 0},
+		{"more than a quarter", []run.SlowTime{{Start: 1, End: 111}}, 1},
+		{"the longer of two comes first", []run.SlowTime{{Start: 101, End: 109}, {Start: 131, End: 135}}, 101},
+		{"the longer of two comes last", []run.SlowTime{{Start: 101, End: 105}, {Start: 131, End: 139}}, 131},
+		{"two of the same length", []run.SlowTime{{Start: 101, End: 105}, {Start: 131, End: 135}}, 101},
+	} {
+		if got, ok := findMostOverlappingSlowdown(tt.slow, period); got.Start != tt.want || ok != (tt.want != 0) {
+			t.Errorf("%s: got the slowdown at %d, found %t; want %d", tt.name, got.Start, ok, tt.want)
+		}
+	}
+}

@@ -1,0 +1,51 @@
+package expect
+
+import (
+	"testing"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/run"
+)
+
+func TestLinearizabilityPassesOnlyIfOperationsWereChecked(t *testing.T) {
+	stale := []run.Conflict{{Label: "stale read", Key: "k1"}}
+	for _, tt := range []struct {
+		result run.Consistency
+		want   outcome
+	}{
+		{run.Consistency{Verdict: "illegal"}, failed("not linearizable: see consistency")},
+		{run.Consistency{Verdict: "illegal", Violations: stale}, failed("not linearizable: stale read of k1")},
+		{
+			run.Consistency{Verdict: "illegal", Violations: stale, Conflicts: 3},
+			failed("not linearizable: stale read of k1, and 2 more"),
+		},
+		{
+			run.Consistency{Verdict: run.NotChecked, Why: "no keys"},
+			outcome{run.Inconclusive, run.NothingSeen, "no keys"},
+		},
+	} {
+		checkOutcome(t, "linearizable", metric.Source{Consistency: tt.result}, tt.want)
+	}
+}
+
+func TestDurabilityExplainsWhichWritesWereChecked(t *testing.T) {
+	for _, tt := range []struct {
+		result run.Durability
+		want   outcome
+	}{
+		{
+			run.Durability{Verdict: "lost", Acknowledged: 9, Lost: []run.LostWrite{{Text: "put 3"}}, Unlisted: 1},
+			failed("2 of 9 acknowledged writes are lost: put 3, and 1 more"),
+		},
+		{
+			run.Durability{Verdict: run.NotChecked, Why: "no keys"},
+			outcome{run.Inconclusive, run.NothingSeen, "no keys"},
+		},
+		{
+			run.Durability{Verdict: "ok", Acknowledged: 9, Why: "the last 5 are present"},
+			passed("of 9 acknowledged writes, the last 5 are present"),
+		},
+	} {
+		checkOutcome(t, "durable", metric.Source{Durability: tt.result}, tt.want)
+	}
+}

@@ -1,0 +1,115 @@
+package judge
+
+import (
+	"slices"
+	"testing"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
+)
+
+func TestHistorySummaryDescribesTheOperationsThatWereRead(t *testing.T) {
+	type summary struct {
+		measured, background, errors   int
+		anyReadOK, unsorted, anyUnsent bool
+		firstFinalReadAt               int64
+	}
+	read := func(phase string, outcome history.Outcome, returned int64) history.Op {
+		return history.Op{Kind: history.Get, Phase: phase, Outcome: outcome, Return: returned}
+	}
+	unsent := history.Op{Kind: history.Put, Outcome: history.Fail, Error: "not sent"}
+	put := func(due int64) history.Op { return okPutAt(due, 1) }
+	for _, tt := range []struct {
+		name string
+		ops  []history.Op
+		want summary
+	}{
+		{"puts in order", []history.Op{put(1), put(2), put(2)}, summary{measured: 3}},
+		{"one put out of order", []history.Op{put(2), put(1), put(3)}, summary{measured: 3, unsorted: true}},
+		{"a successful read", []history.Op{read("", history.OK, 1), put(2)}, summary{measured: 2, anyReadOK: true}},
+		{"an unsent put", []history.Op{unsent, put(2)}, summary{measured: 2, errors: 1, anyUnsent: true}},
+		{
+			"a background read",
+			[]history.Op{read(history.Background, history.OK, 1)},
+			summary{background: 1, anyReadOK: true},
+		},
+		{"a failed final read", []history.Op{read(history.Final, history.Fail, 5)}, summary{}},
+		{
+			"final reads that return out of order",
+			[]history.Op{read(history.Final, history.OK, 7), read(history.Final, history.OK, 6)},
+			summary{anyReadOK: true, firstFinalReadAt: 6},
+		},
+	} {
+		rec := newSmallRecord(t)
+		rec.checker = noopChecker{}
+		for i := range tt.ops {
+			rec.addOp(&tt.ops[i])
+		}
+		h := rec.history
+		checkWholeValue(t, tt.name, summary{
+			rec.measuredOps.Len(), rec.backgroundOps.Len(), len(h.errors.mostCommon()),
+			h.anyReadOK, h.unsorted, h.anyUnsent, h.firstFinalReadAt,
+		}, tt.want)
+	}
+}
+
+func TestErrorNamesTheFirstOperationThatTheWorkloadLacks(t *testing.T) {
+	rec := newSmallRecord(t)
+	rec.checker = noopChecker{}
+	for _, kind := range []history.Kind{history.Put, "fly", "swim"} {
+		rec.addOp(&history.Op{Kind: kind})
+	}
+	const want = `line 2: workload kv has no operation "fly"`
+	if err := rec.history.unknownKindErr; err == nil || err.Error() != want {
+		t.Errorf("error = %v, want %s", err, want)
+	}
+}
+
+func TestDueOperationsComeFromTheTableThatHoldsTheirKind(t *testing.T) {
+	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 1))
+	rec.backgroundOps = history.NewTable([]history.Op{okPutAt(6, 10), okPutAt(13, 1), okPutAt(14, 1)})
+	for kind, want := range map[string][]int64{
+		"put":                      {11, 12},
+		capturedRequestsKind:       {13, 14},
+		string(history.Redelivery): {13, 14},
+	} {
+		ops := rec.dueOpsOfKind(metric.Ops{Kind: kind}, []metric.Span{{Start: 10, End: 20}})
+		checkWholeValue(t, kind, collectDueTimes(ops), want)
+		checkStopsAfterFirst(t, ops)
+	}
+}
+
+func TestSpansLessThanOneSecondApartAreReadTogether(t *testing.T) {
+	groups := groupNearbySpans([]metric.Span{
+		{Start: s, End: 2 * s}, {Start: 3*s - 1, End: 4 * s}, {Start: 5 * s, End: 6 * s},
+	})
+	got := map[span][]int64{}
+	for period, has := range groups {
+		for _, at := range []int64{s - 1, s, 2*s - 1, 2 * s, 3 * s, 4 * s, 5 * s, 6 * s} {
+			if has(at) {
+				got[period] = append(got[period], at)
+			}
+		}
+	}
+	want := map[span][]int64{{s, 4 * s}: {s, 2*s - 1, 3 * s}, {5 * s, 6 * s}: {5 * s}}
+	checkWholeValue(t, "times in each group", got, want)
+	checkStopsAfterFirst(t, func(yield func(span) bool) {
+		groups(func(period span, _ func(int64) bool) bool { return yield(period) })
+	})
+}
+
+func TestLargeHistoryIsSplitIntoAdjacentParts(t *testing.T) {
+	parts := newSmallRecord(t, bulkyPutsEvery10ms(ms)...).splitForSorting(span{0, s})
+	checkWholeValue(t, "parts", slices.Collect(parts), []span{{0, 650 * ms}, {650 * ms, s}})
+	checkStopsAfterFirst(t, parts)
+}
+
+func TestUnsortedHistoryYieldsEachOperationOnceInCallOrder(t *testing.T) {
+	ops := bulkyPutsEvery10ms(50 * ms) // Several operations are in flight where the history is split.
+	want := collectDueTimes(newSmallRecord(t, ops...).measuredOps.All())
+	ops[3], ops[68] = ops[68], ops[3]
+	rec := newSmallRecord(t, ops...)
+	rec.history.unsorted = true
+	checkWholeValue(t, "due times", collectDueTimes(rec.opsByCallTime()), want)
+	checkStopsAfterFirst(t, rec.opsByCallTime())
+}

@@ -1,0 +1,381 @@
+package judge
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// toolRequestsReturning returns requests of a load tool that succeed every 100 ms, from first to last inclusive.
+func toolRequestsReturning(first, last int64) (ops []history.Op) {
+	for at := first; at <= last; at += 100 * ms {
+		ops = append(ops,
+			history.Op{Kind: history.ToolRequest, Outcome: history.OK, Due: at - ms, Call: at - ms, Return: at})
+	}
+	return ops
+}
+
+func toolExitsAt(times ...int64) (exits []toolExit) {
+	for _, at := range times {
+		exits = append(exits, toolExit{at, run.ToolExitData{Code: 2, Output: "no table"}})
+	}
+	return exits
+}
+
+func TestEachExecutionOfACheckCommandIsJudgedByItsExitCode(t *testing.T) {
+	rec := &record{plan: plan.Plan{Checks: []plan.Check{{Name: "sum"}, {Name: "count"}, {Name: "skipped"}}}}
+	rec.testbed.checks = []checkCommandRun{
+		{"", run.CheckData{Index: 1, Code: 126}},
+		{"n1", run.CheckData{Took: s}},
+		{"n2", run.CheckData{Code: 3, Output: "a\nb\nc\n"}},
+	}
+	const (
+		notStarted = "could not be started (exit code 126)"
+		notRun     = "did not run: the run did not reach a recovered cluster"
+	)
+	once := run.Evidence{N: 1, Unit: "execution"}
+	checkWholeValue(t, "checks", rec.commandChecks(), []run.Check{
+		{Name: "sum on n1", Verdict: run.Pass, Why: "exit code 0 after 1s", Evidence: once},
+		{
+			Name: "sum on n2", Verdict: run.Fail, Reason: run.CheckFailed, Evidence: once, Output: []string{
+				"a",
+				"b", "c",
+			},
+			Why: "check sum on n2 failed with exit code 3; its output ends: b | c", Brief: "failed with exit code 3",
+		},
+		{
+			Name: "count", Verdict: run.Inconclusive, Reason: run.CheckNotRun, Why: "check count " + notStarted,
+			Brief: notStarted,
+		},
+		{
+			Name: "skipped", Verdict: run.Inconclusive, Reason: run.CheckNotRun, Why: "check skipped " + notRun,
+			Brief: notRun,
+		},
+	})
+}
+
+func TestSummariesThatCrossABoundaryOfThePeriodAreLeftOut(t *testing.T) {
+	var ops []history.Op
+	// Summary 0 covers 100 to 200, summary 1 covers 300 to 400, and summary 2 covers 500 to 600.
+	for i, at := range []int64{200, 100, 300, 400, 500, 600} {
+		ops = append(ops, history.Op{
+			Kind: history.IntervalMean, Outcome: history.OK, Client: i / 2, Due: at, Call: at, Return: at,
+		})
+	}
+	var source metric.Source
+	newSmallRecord(t, ops...).useOnlyWholeSummaries(&source)
+	all := metric.Ops{Kind: allKinds}
+	for _, tt := range []struct {
+		name                    string
+		start, end, length, ops int64
+	}{
+		{"from the start of a summary", 100, 700, 600, 6},
+		{"from the last request of a summary", 200, 700, 499, 4},
+		{"between summaries", 250, 450, 200, 2},
+		{"until the last request of a summary", 0, 400, 300, 2},
+		{"within one summary", 320, 380, 0, 0},
+	} {
+		period := []metric.Span{{Start: tt.start, End: tt.end}}
+		means := slices.Collect(source.Means(all, false, period))
+		got := []int64{source.Length(period), source.Completed(all, period), int64(len(means))}
+		checkWholeValue(t, tt.name, got, []int64{tt.length, tt.ops, tt.ops})
+	}
+}
+
+func TestCapturedLatenciesReplaceThoseOfTheToolIfItsReportSaysSo(t *testing.T) {
+	type latencies struct {
+		single, means           []int64
+		response, service, mean int64
+	}
+	own := []int64{900}
+	captured := []int64{30, 50}
+	for _, tt := range []struct {
+		name string
+		tool *run.Tool
+		want latencies
+	}{
+		{"no report", nil, latencies{own, own, 0, 0, 900}},
+		{"no capture", &run.Tool{}, latencies{own, own, 0, 0, 900}},
+		{"captured latencies", &run.Tool{LinkLatency: true}, latencies{captured, own, 50, 45, 900}},
+		{"a captured mean", &run.Tool{LinkLatency: true, LinkMean: true}, latencies{captured, captured, 50, 45, 40}},
+	} {
+		rec := newSmallRecord(t, okPutAt(0, 900))
+		rec.testbed.tool = tt.tool
+		rec.backgroundOps = history.NewTable([]history.Op{
+			{Kind: history.ToolRequest, Outcome: history.OK, Call: 5, Return: 30},
+			{Kind: history.ToolRequest, Outcome: history.OK, Call: 5, Return: 50},
+		})
+		source := metric.Source{Latencies: rec.latencies, Means: rec.latencies}
+		rec.useCapturedLatencies(&source)
+		all := metric.Ops{Kind: allKinds}
+		period := []metric.Span{{End: s}}
+		ops := rec.withCapturedLatencies(run.Ops{Mean: 900}, period)
+		checkWholeValue(t, tt.name, latencies{
+			slices.Collect(source.Latencies(all, false, period)), slices.Collect(source.Means(all, false, period)),
+			ops.Response.Max, ops.Service.Max, ops.Mean,
+		}, tt.want)
+		kinds, _ := rec.opMetrics(0, s)
+		checkWholeValue(t, tt.name+": slowest in the period",
+			kinds[allKinds].Response.Max, slices.Max(tt.want.single))
+	}
+}
+
+// newToolJudgement returns the judgement of a run in which the load tool "bench -c" sent ops and left a report. A fault
+// starts at 4 s.
+func newToolJudgement(t *testing.T, report *run.Tool, ops ...history.Op) *judgement {
+	rec := newSmallRecord(t, ops...)
+	rec.plan.Load.Tool = &plan.Tool{Command: []string{"bench", "-c"}}
+	rec.events = []run.Event{{T: s, Type: run.Note}, {T: 4 * s, Type: run.FaultFired}}
+	rec.testbed.tool = report
+	return newSmallJudgement(rec)
+}
+
+func TestSourceOfAToolWithoutAReportIsInferredFromItsHistory(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		ops  []history.Op
+		want run.Source
+	}{
+		{"no requests", nil, run.FromLink},
+		{"requests to a known node", []history.Op{{Kind: history.ToolRequest, Node: "n1"}}, run.FromLink},
+		{"requests without a node", []history.Op{{Kind: history.ToolRequest}}, run.FromRequests},
+		{"summaries", []history.Op{{Kind: history.IntervalMean}}, run.FromIntervals},
+	} {
+		j := newToolJudgement(t, nil, tt.ops...)
+		j.rec.plan.Load.Tool.Output.Format = "pgbench"
+		j.res.Load.Lateness.N = 5 // A tool has no schedule, so it cannot be late.
+		j.assessTool()
+		checkWholeValue(t, tt.name, j.res.Load, run.Load{Tool: &run.Tool{Command: "bench -c", Source: tt.want}})
+		checkWholeValue(t, tt.name+": warnings", j.res.Warnings, nil)
+	}
+}
+
+func TestProblemsOfALoadToolAreReportedByTheirSeverity(t *testing.T) {
+	type report struct {
+		load     run.Load // without the tool's own report
+		problem  finding
+		warnings []string
+	}
+	const (
+		tail      = "; its output ends: no table"
+		unmatched = "no line of the load tool's output matched workload.output during the timeline (see " +
+			run.LoadLogFile + "); latency and throughput come from the clients' link"
+	)
+	warning := func(text string) report { return report{warnings: []string{text}} }
+	exits := func(times ...int64) func(*record) {
+		return func(rec *record) { rec.testbed.toolExits = toolExitsAt(times...) }
+	}
+	format := func(name string, source run.Source, turns *plan.Turns) func(*record) {
+		return func(rec *record) {
+			rec.plan.Load.Tool.Output.Format = name
+			rec.plan.Load.Turns = turns
+			rec.testbed.tool.Source = source
+		}
+	}
+	capture := func(packets, dropped int64) func(*record) {
+		return func(rec *record) { rec.testbed.tool = &run.Tool{Packets: packets, Dropped: dropped} }
+	}
+	for _, tt := range []struct {
+		name   string
+		change func(*record)
+		want   report
+	}{
+		{"no problem", func(*record) {}, report{}},
+		{
+			"an HTTP load", func(rec *record) { rec.plan.Load = plan.Load{HTTP: &plan.HTTPLoad{}} },
+			report{load: run.Load{HTTP: true}},
+		},
+		{"the tool never worked", func(rec *record) {
+			rec.events = []run.Event{{Type: run.ToolFailed, Text: "failed:\nbad option"}}
+		}, report{load: run.Load{Output: []string{"bad option"}}}},
+		{"three exits before the fault", exits(s, 2*s, 3*s), report{
+			load:    run.Load{Output: []string{"no table"}},
+			problem: finding{run.ToolBroken, "the load tool failed 3 times before any fault, with exit code 2" + tail},
+		}},
+		{
+			"the third exit is at the fault", exits(s, 2*s, 4*s),
+			warning("the load tool exited with code 2 at 1s, before any fault" + tail),
+		},
+		{"no fault", func(rec *record) { rec.events = nil }, report{}},
+		{"no request, but a fault", func(rec *record) { rec.measuredOps = &history.Table{} }, report{}},
+		{"no request and no fault", func(rec *record) {
+			rec.events = nil
+			rec.measuredOps = &history.Table{}
+		}, report{problem: finding{run.ToolBroken, "the load tool completed no request during the timeline"}}},
+		{"dropped packets at the limit", capture(999, 1), report{}},
+		{"more dropped packets", capture(998, 2), report{load: run.Load{
+			Verdict: loadStarved,
+			Why:     "the capture on the clients' link dropped 2 of 1000 packets, so requests are missing",
+		}}},
+		{
+			"multiplexed requests", func(rec *record) { rec.testbed.tool.Multiplexed = true },
+			warning("the load tool speaks HTTP/2, whose replies cannot be matched to requests on the link; " +
+				"take latency from its output (workload.output)"),
+		},
+		{"unmatched output", format(plan.OutputJSON, run.FromLink, nil), warning(unmatched)},
+		{
+			"unmatched output of a preset",
+			format("pgbench", run.FromLink, nil), warning(unmatched + "; pgbench needs -P 1"),
+		},
+		{"matched output", format("pgbench", run.FromIntervals, nil), report{}},
+		{"output in time slices", format("pgbench", run.FromLink, &plan.Turns{Slice: time.Second}), report{}},
+	} {
+		j := newToolJudgement(t, &run.Tool{Source: run.FromLink}, toolRequestsReturning(s, s)...)
+		tt.change(j.rec)
+		j.assessTool()
+		j.res.Load.Tool = nil
+		checkWholeValue(t, tt.name, report{j.res.Load, j.toolProblem, j.res.Warnings}, tt.want)
+	}
+}
+
+func TestPassIsDoubtedIfTheToolWasDownDuringThePeriod(t *testing.T) {
+	const noErrors = "errors in recovery = 0" // The recovery phase lasts from 4 s to 8 s.
+	down := func(from, until string) string {
+		return "the load tool exited with code 2 at " + from + " and completed nothing until " + until +
+			", which its output does not count as errors"
+	}
+	failed := okPutAt(5500*ms, ms)
+	failed.Outcome = history.Fail
+	ops := []history.Op{okPutAt(4*s, ms), okPutAt(5*s, ms), failed, okPutAt(6*s, ms)}
+	for _, tt := range []struct {
+		name, expect string
+		verdict      run.Verdict
+		source       run.Source
+		exit         int64
+		want         string
+	}{
+		{"errors", noErrors, run.Pass, run.FromRequests, 5 * s, down("5s", "6s")},
+		{"latency", "p99 in recovery < 1s", run.Pass, run.FromRequests, 5 * s, down("5s", "6s")},
+		{"the tool never resumes", noErrors, run.Pass, run.FromRequests, 7 * s, down("7s", "8s")},
+		{"the tool resumes when the period starts", noErrors, run.Pass, run.FromRequests, 3 * s, ""},
+		{"throughput shows the outage", "throughput in recovery > 1/s", run.Pass, run.FromRequests, 5 * s, ""},
+		{"a lower limit", "errors in recovery > 0", run.Pass, run.FromRequests, 5 * s, ""},
+		{"a missed expectation", noErrors, run.Fail, run.FromRequests, 5 * s, ""},
+		{"the packet capture shows the outage", noErrors, run.Pass, run.FromLink, 5 * s, ""},
+	} {
+		j := newToolJudgement(t, nil, ops...)
+		j.res.Load.Tool = &run.Tool{Source: tt.source}
+		j.rec.testbed.toolExits = toolExitsAt(tt.exit)
+		checkWholeValue(t, tt.name, j.toolDownExcuse(parsedExpectationOf(t, tt.expect), tt.verdict), tt.want)
+	}
+}
+
+func TestToolIsStalledIfSilentOrFailingAtTheEndOfTheLoad(t *testing.T) {
+	const end = 20 * s
+	until := func(last int64) []history.Op { return toolRequestsReturning(100*ms, last) }
+	// pause returns requests until 17.1 s, without any between from and to.
+	pause := func(from, to int64) []history.Op { return append(until(from), toolRequestsReturning(to, 17100*ms)...) }
+	stalled := func(start int64, why string) run.Progress {
+		return run.Progress{Verdict: progressStalled, Start: start, End: end, Why: why}
+	}
+	silent := func(start int64, length, faultFree string) run.Progress {
+		return stalled(start, "the load tool completed no request in the last "+length+
+			", although no fault was active for "+faultFree)
+	}
+	failing := func(start int64, text string) run.Progress {
+		return stalled(start, "the load tool kept failing from "+text+
+			" to the end, with no fault active; its output ends: no table")
+	}
+	ok := run.Progress{Verdict: verdictOK}
+	reversed := until(end)
+	slices.Reverse(reversed)
+	failure := history.Op{Kind: history.ToolRequest, Outcome: history.Fail, Due: 19 * s, Call: 19 * s, Return: 19 * s}
+	large := slices.Concat([]history.Op{okPutAt(0, 3*s)}, bulkyPutsEvery10ms(ms), until(18*s))
+	for _, tt := range []struct {
+		name     string
+		ops      []history.Op
+		interval int64
+		exits    []int64
+		want     run.Progress
+	}{
+		{"silent for less than 2 s", until(18100 * ms), 0, nil, ok},
+		{"silent for 2 s", until(18 * s), 0, nil, silent(18*s, "2s", "2s")},
+		{"silent since the fault began", until(4 * s), 0, nil, silent(4*s, "16s", "12s")},
+		{"only a failure at the end", append(until(18*s), failure), 0, nil, silent(18*s, "2s", "2s")},
+		{"an unsorted history", reversed, 0, nil, ok},
+		{"a slow request in a large history is no pause", large, 0, nil, silent(18*s, "2s", "2s")},
+		{"silent for less than three summaries", until(17100 * ms), s, nil, ok},
+		{"silent for three summaries", until(17 * s), s, nil, silent(17*s, "3s", "3s")},
+		{"pauses are normal before the fault", pause(2*s, 3*s), 0, nil, ok},
+		{"a pause until the fault is not normal", pause(3*s, 4*s), 0, nil, silent(17100*ms, "2.9s", "2.9s")},
+		{"two exits 1 s apart", until(end), 0, []int64{18 * s, 19 * s}, failing(18*s, "18s")},
+		{"two exits closer together", until(end), 0, []int64{18*s + 1, 19 * s}, ok},
+		{"no exit in the last 1.2 s", until(end), 0, []int64{17 * s, 18800 * ms}, ok},
+		{"the first exit is 5 s before the end", until(end), 0, []int64{15 * s, 19 * s}, failing(15*s, "15s")},
+		{"the first exit is earlier", until(end), 0, []int64{15*s - 1, 19 * s}, ok},
+	} {
+		rec := newToolJudgement(t, &run.Tool{Interval: tt.interval}, tt.ops...).rec
+		rec.plan.Phases[0].End = time.Duration(end)
+		rec.testbed.toolExits = toolExitsAt(tt.exits...)
+		got := rec.toolProgress([]run.Fault{{Start: 4 * s, End: 8 * s, Healed: run.HealedYes}})
+		checkWholeValue(t, tt.name, got, tt.want)
+	}
+}
+
+func TestToolProgressWhenTheRunEndsWithoutAFaultFreePeriod(t *testing.T) {
+	unfinished := run.Progress{Verdict: run.NotChecked, Why: "the load tool did not run to the end"}
+	faulty := run.Progress{Verdict: run.NotChecked, Why: "a fault lasted to the end of the load"}
+	stalled := run.Progress{
+		Verdict: progressStalled, Start: 7 * s, End: 8 * s,
+		Why: "the load tool completed no request in the last 1s, and the timeline ended before the nodes were back",
+	}
+	unchanged := func(*record) {}
+	for _, tt := range []struct {
+		name                    string
+		faultStart, lastSuccess int64 // The fault lasts until the load ends at 8 s.
+		change                  func(*record)
+		want                    run.Progress
+	}{
+		{"silent for 1 s", 4 * s, 7 * s, unchanged, stalled},
+		{"silent for less", 4 * s, 7100 * ms, unchanged, faulty},
+		{"a fault from the start", 0, 7 * s, unchanged, stalled},
+		{"no recovery phase", 4 * s, 7 * s, func(rec *record) { rec.plan.Phases[0].Name = "fault" }, faulty},
+		{"no phases", 4 * s, 7 * s, func(rec *record) { rec.plan.Phases = nil }, unfinished},
+		{"no report", 4 * s, 7 * s, func(rec *record) { rec.testbed.tool = nil }, unfinished},
+	} {
+		rec := newToolJudgement(t, &run.Tool{}, toolRequestsReturning(100*ms, tt.lastSuccess)...).rec
+		tt.change(rec)
+		checkWholeValue(t, tt.name, rec.toolProgress([]run.Fault{{Start: tt.faultStart, End: 8 * s}}), tt.want)
+	}
+}
+
+func TestStallOfALoadWithoutKeysIsBlamedOnTheLoad(t *testing.T) {
+	for _, tt := range []struct {
+		name, progress string
+		load           plan.Load
+		want           finding
+	}{
+		{"a key-value load", progressStalled, plan.Load{}, finding{}},
+		{"an HTTP load", progressStalled, plan.Load{Kind: plan.HTTPKind}, finding{run.RequestFailing, "gap"}},
+		{"a load tool", progressStalled, plan.Load{Tool: &plan.Tool{}}, finding{run.ToolBroken, "gap"}},
+		{"a load tool that did not stall", run.NotChecked, plan.Load{Tool: &plan.Tool{}}, finding{}},
+	} {
+		j := newSmallJudgement(&record{plan: plan.Plan{Load: tt.load}})
+		j.res.Progress = run.Progress{Verdict: tt.progress, Why: "gap"}
+		checkWholeValue(t, tt.name, j.stalledLoadFinding(), tt.want)
+	}
+}
+
+func TestToolWasActiveIfItCompletedARequestWithinOneSummaryBeforeAFault(t *testing.T) {
+	summaries := &run.Tool{Interval: s}
+	for _, tt := range []struct {
+		name     string
+		tool     *run.Tool
+		returned int64 // The fault starts at 4 s.
+		want     bool
+	}{
+		{"at the fault", summaries, 4 * s, true},
+		{"after the fault began", summaries, 4*s + 1, false},
+		{"one summary and 100 ms earlier", summaries, 2900 * ms, true},
+		{"earlier still", summaries, 2900*ms - 1, false},
+		{"no tool", nil, 4 * s, false},
+	} {
+		rec := newToolJudgement(t, tt.tool, okPutAt(0, tt.returned)).rec
+		checkWholeValue(t, tt.name, rec.wasToolActiveJustBefore(&run.Fault{Start: 4 * s}), tt.want)
+	}
+}

@@ -1,0 +1,122 @@
+package judge
+
+import (
+	"slices"
+	"testing"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestOperationIsUnsentIfDroppedOrFailedInNoTime(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		op   history.Op
+		want bool
+	}{
+		{"a dropped operation has no kind", history.Op{}, true},
+		{"a failure in no time", history.Op{Kind: history.Put, Outcome: history.Fail, Error: "busy"}, true},
+		{"a failure after 1 ns", history.Op{Kind: history.Put, Outcome: history.Fail, Error: "busy", Return: 1}, false},
+		{"a failure without a message", history.Op{Kind: history.Put, Outcome: history.Fail}, false},
+		{"an unknown outcome", history.Op{Kind: history.Put, Outcome: history.Unknown, Error: "busy"}, false},
+	} {
+		checkWholeValue(t, tt.name, isUnsent(&tt.op), tt.want)
+	}
+}
+
+func TestDroppedOperationsAreYieldedOnlyIfTheyCountAsSlowest(t *testing.T) {
+	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 1))
+	rec.dropped.Add(&history.Op{Due: 13, Call: 13, Return: 13})
+	period := []metric.Span{{Start: 10, End: 20}}
+	slowest := rec.withUnsentMode(unsentAsSlowest)
+	checkWholeValue(t, "as recorded", collectDueTimes(rec.opsDueIn(period)), []int64{11, 12})
+	checkWholeValue(t, "as slowest", collectDueTimes(slowest.opsDueIn(period)), []int64{11, 12, 13})
+	checkStopsAfterFirst(t, slowest.opsDueIn(period))
+	slowest.dropped = nil
+	checkWholeValue(t, "no table", collectDueTimes(slowest.opsDueIn(period)), []int64{11, 12})
+}
+
+func TestDroppedOperationsAreSpreadOverGapsInTheIDs(t *testing.T) {
+	op := func(id, due int64) history.Op {
+		o := okPutAt(due, ms)
+		o.ID = id
+		return o
+	}
+	// The ids 2 and 3 are missing, and the load ends at 8 s. A retry is not part of the sequence.
+	ops := []history.Op{op(4, 4*s), op(1, s), op(history.Again, 4500*ms), op(5, 5*s)}
+	for _, tt := range []struct {
+		name string
+		load *run.LoadData
+		want []int64
+	}{
+		{"as many drops as missing ids", &run.LoadData{Dropped: 2, StillLeast: ms}, []int64{2 * s, 3 * s}},
+		{"fewer drops", &run.LoadData{Dropped: 1, StillLeast: ms}, []int64{2500 * ms}},
+		{"more drops", &run.LoadData{Dropped: 4, StillLeast: ms}, []int64{2 * s, 3 * s, 6 * s, 7 * s}},
+		{"no drops", &run.LoadData{StillLeast: ms}, nil},
+		{"an older run without stall times", &run.LoadData{Dropped: 2}, nil},
+		{"no report from the load generator", nil, nil},
+	} {
+		rec := newSmallRecord(t, ops...)
+		rec.testbed.load = tt.load
+		rec.estimateDroppedOps()
+		checkWholeValue(t, tt.name, collectDueTimes(rec.dropped.All()), tt.want)
+	}
+}
+
+func TestEachGapInTheIDsOfALargeHistoryCountsOnce(t *testing.T) {
+	ops := bulkyPutsEvery10ms(50 * ms)
+	var want []int64
+	for i := range ops { // Every second operation was dropped.
+		ops[i].ID = int64(2*i + 2)
+		want = append(want, ops[i].Due-5*ms)
+	}
+	rec := newSmallRecord(t, ops...)
+	rec.testbed.load = &run.LoadData{Dropped: int64(len(ops)), StillLeast: ms}
+	rec.estimateDroppedOps()
+	checkWholeValue(t, "due times", collectDueTimes(rec.dropped.All()), want)
+}
+
+func TestUnsentOperationsAreReportedOnlyIfTheyCouldChangeTheVerdict(t *testing.T) {
+	const (
+		noErrors = "errors in recovery = 0"
+		fastest  = "max in recovery < 2s"
+		advice   = " because all clients were busy: use more clients or a lower rate"
+		never    = "1 operations scheduled in that period were never sent" + advice
+		tooLate  = "1 operations scheduled in that period were sent too late or never" + advice
+	)
+	unsent := history.Op{
+		Kind: history.Put, Outcome: history.Fail, Error: "busy", Due: 5 * s, Call: 5 * s,
+		Return: 5 * s,
+	}
+	late := history.Op{Kind: history.Put, Outcome: history.OK, Due: 5 * s, Call: 6500 * ms, Return: 6501 * ms}
+	allSent := run.LoadData{StillLeast: ms}
+	oneUnsent := run.LoadData{StillLeast: ms, Unsent: 1}
+	stalled := func(l run.LoadData) run.LoadData {
+		l.Still = []run.Still{{Start: 5 * s, End: 6500 * ms}}
+		return l
+	}
+	for _, tt := range []struct {
+		name, expect string
+		verdict      run.Verdict
+		load         run.LoadData
+		extra        []history.Op
+		want         string
+	}{
+		{"an unsent operation may be the slowest", fastest, run.Pass, oneUnsent, []history.Op{unsent}, never},
+		{"a late operation has a known latency", fastest, run.Pass, oneUnsent, []history.Op{unsent, late}, never},
+		{"the median does not change", "p50 in recovery < 2s", run.Pass, oneUnsent, []history.Op{unsent}, ""},
+		{"unsent in another period", "max in baseline < 2s", run.Pass, oneUnsent, []history.Op{unsent}, ""},
+		{"the generator sent everything", fastest, run.Pass, allSent, []history.Op{unsent}, ""},
+		{"an older run without stall times", fastest, run.Pass, run.LoadData{Unsent: 1}, []history.Op{unsent}, ""},
+		{"the only error was never sent", noErrors, run.Fail, oneUnsent, []history.Op{unsent}, tooLate},
+		{"the only error was sent late", noErrors, run.Fail, allSent, []history.Op{late}, tooLate},
+		{"late because the generator stalled", noErrors, run.Fail, stalled(allSent), []history.Op{late}, ""},
+		{"unsent while the generator stalled", noErrors, run.Fail, stalled(oneUnsent), []history.Op{unsent}, tooLate},
+	} {
+		rec := newSmallRecord(t, slices.Concat(okPutsEvery10ms(0, 8*s, ms), tt.extra)...)
+		rec.testbed.load = &tt.load
+		got := newSmallJudgement(rec).unsentOpsExcuse(parsedExpectationOf(t, tt.expect), tt.verdict)
+		checkWholeValue(t, tt.name, got, tt.want)
+	}
+}

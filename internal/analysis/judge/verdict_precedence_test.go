@@ -1,0 +1,587 @@
+package judge
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A judgementEdit changes the inputs of a verdict.
+type judgementEdit = func(*judgement)
+
+// newPassingJudgement returns the judgement of a run that passes unless edits change it. The run has no faults and no
+// expectations. Its puts take 1 ms in the baseline and 10 ms in the recovery phase.
+func newPassingJudgement(t *testing.T, edits ...judgementEdit) *judgement {
+	t.Helper()
+	ops := slices.Concat(okPutsEvery10ms(0, 4*s, ms), okPutsEvery10ms(4*s, 8*s, 10*ms))
+	j := newSmallJudgement(newSmallRecord(t, ops...))
+	j.rec.events = []run.Event{{T: 9 * s, Type: run.RunEnded}}
+	j.checks = []run.Check{{Name: "linearizable", Verdict: run.Pass, Why: "linearizable"}}
+	for _, edit := range edits {
+		edit(j)
+	}
+	j.res.Checks = j.checks
+	var err error
+	if j.rec.testbed, err = parseTestbedEvents(j.rec.events); err != nil {
+		t.Fatal(err)
+	}
+	return j
+}
+
+func judgingEvent(e run.Event) judgementEdit {
+	return func(j *judgement) { j.rec.events = append(j.rec.events, e) }
+}
+
+func judgingExpectation(t *testing.T, text string) judgementEdit {
+	return func(j *judgement) { j.rec.expectations = append(j.rec.expectations, parsedExpectationOf(t, text)) }
+}
+
+func judgingCheck(c run.Check) judgementEdit {
+	return func(j *judgement) { j.checks = append(j.checks, c) }
+}
+
+func judgingProgress(verdict string, reason run.Reason) judgementEdit {
+	return func(j *judgement) {
+		j.res.Progress = run.Progress{
+			Verdict: verdict, Reason: reason, Start: s, End: 7 * s, Tried: 2,
+			Why: "no writes",
+		}
+	}
+}
+
+// judgingFault adds a fault on n1 from 2 s to 3 s that was healed.
+func judgingFault(kind string, effect run.Bit, measured map[string]any) judgementEdit {
+	return func(j *judgement) {
+		j.res.Faults = append(j.res.Faults, run.Fault{
+			ID: "f1", Kind: kind, Nodes: []string{"n1"}, Provider: "fuse", Start: 2 * s, End: 3 * s, Overlap: 1,
+			Bit: effect, Healed: run.HealedYes, Measured: measured, Why: "late",
+		})
+	}
+}
+
+// judgingClientCrash adds a crash of the client program at 5 s.
+func judgingClientCrash(j *judgement) {
+	j.rec.history.numOps = 800
+	j.rec.history.clientCrashes = clientCrashes{1, 5 * s, "the client exited", history.ClientExited}
+}
+
+// These are the messages for [judgingClientCrash], [judgingNodeCrash] and [judgingHostOOM].
+const (
+	judgedClientCrash = "the client exited (1 of 800 requests ended that way)"
+	judgedNodeCrash   = "n1 exited unexpectedly at 2s: exit 1; its log is in nodes/n1/"
+	judgedHostOOM     = "a process of n1 was OOM-killed at 2s because the host, or a cgroup around brownout, " +
+		"ran out of memory"
+)
+
+var (
+	judgingNodeCrash = judgingEvent(run.Event{
+		T: 2 * s, Type: run.NodeExited, Node: "n1", Text: "exit 1", Data: run.Pack(run.ExitData{Code: 1}),
+	})
+	judgingHostOOM   = judgingEvent(run.Event{T: 2 * s, Type: run.NodeOOM, Node: "n1", Data: run.Pack(run.OOMData{})})
+	judgingInterrupt = judgingEvent(run.Event{T: 8 * s, Type: run.Interrupted})
+	judgingViolation = judgingCheck(run.Check{Verdict: run.Violation, Reason: run.WriteLost, Why: "lost"})
+	// judgingFaultEvent makes a client crash tolerable, because the crash then follows a fault.
+	judgingFaultEvent = judgingEvent(run.Event{T: s, Type: run.FaultFired})
+)
+
+func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
+	const (
+		passed  = "no expectations, linearizable"
+		oneMet  = "1 of 1 expectations met, linearizable"
+		overMem = "n1 exceeded its memory limit of 1 MiB (target.resources.memory) at 2s " +
+			"and one of its processes was OOM-killed"
+		tooLong  = "no writes, longer than any plan and its recovery timeout of 1s"
+		noEffect = "fault f1 net.delay did not take effect as requested: late"
+	)
+	var (
+		hang        = judgingProgress(progressHang, "")
+		stall       = judgingProgress(progressStalled, "")
+		met         = judgingExpectation(t, "leader_changes in recovery = 0")
+		search      = func(j *judgement) { j.rec.plan.Search = &plan.Search{Recover: time.Second} }
+		http        = func(j *judgement) { j.rec.plan.Load.Kind = plan.HTTPKind }
+		starved     = func(j *judgement) { j.res.Load = run.Load{Verdict: loadStarved, Why: "late"} }
+		brokenTool  = func(j *judgement) { j.toolProblem = finding{run.ToolBroken, "broken"} }
+		ineffective = judgingFault("net.delay", run.BitNo, nil)
+		lateStart   = judgingFault("net.delay", run.BitNo, map[string]any{run.OnlyLate: true})
+		overLimit   = judgingEvent(run.Event{
+			T: 2 * s, Type: run.NodeOOM, Node: "n1",
+			Data: run.Pack(run.OOMData{Limit: 1 << 20}),
+		})
+		notStarted = judgingEvent(run.Event{
+			Type: run.StoreFailed,
+			Data: run.Pack(run.FailureData{Stage: run.AtStart}),
+		})
+	)
+	command := func(v run.Verdict, r run.Reason) judgementEdit {
+		return func(j *judgement) { j.commandChecks = []run.Check{{Verdict: v, Reason: r, Why: "check sum"}} }
+	}
+	for _, tt := range []struct {
+		name    string
+		edits   []judgementEdit
+		verdict run.Verdict
+		reason  run.Reason
+		why     string
+	}{
+		{"nothing is wrong", nil, run.Pass, run.Held, passed},
+		{"an expectation is met", []judgementEdit{met}, run.Pass, run.Held, oneMet},
+		{
+			"a command passes",
+			[]judgementEdit{command(run.Pass, "")},
+			run.Pass, run.Held, passed + ", 1 of 1 checks passed",
+		},
+		{"a check has no data", []judgementEdit{
+			judgingCheck(run.Check{Name: "revisions", Verdict: run.NotChecked, Reason: run.NothingSeen}),
+		}, run.Pass, run.Held, passed + ", revisions not checked"},
+		{"an HTTP load", []judgementEdit{
+			func(j *judgement) { j.res.Load.HTTP = true },
+		}, run.Pass, run.Held, passed + ", consistency not checked"},
+
+		{
+			"a violation in an interrupted run",
+			[]judgementEdit{judgingViolation, judgingInterrupt},
+			run.Violation, run.WriteLost, "lost",
+		},
+		{"replicas differ", []judgementEdit{
+			func(j *judgement) { j.res.Replicas = run.Replicas{Verdict: replicasDiverged, Why: "two\nstates"} },
+		}, run.Violation, run.ReplicasDiffer, "two states"},
+
+		{"a hang", []judgementEdit{hang}, run.Fail, run.Hang, "no writes"},
+		{
+			"a hang after exceeding the memory limit",
+			[]judgementEdit{hang, overLimit},
+			run.Fail, run.MemoryExceeded, overMem,
+		},
+		{
+			"a hang after the host ran out of memory",
+			[]judgementEdit{hang, judgingHostOOM},
+			run.Inconclusive, run.NodeEnded, judgedHostOOM,
+		},
+		{"a crash", []judgementEdit{judgingNodeCrash}, run.Fail, run.NodeEnded, judgedNodeCrash},
+		{"the store does not start", []judgementEdit{notStarted}, run.Fail, run.NeverReady, "the store did not start"},
+		{"a long stall in a search", []judgementEdit{search, stall}, run.Fail, run.NotRecovered, tooLong},
+		{
+			"an interrupted search",
+			[]judgementEdit{search, stall, judgingInterrupt},
+			run.Inconclusive, run.WasInterrupted, "interrupted",
+		},
+		{
+			"a command fails",
+			[]judgementEdit{command(run.Fail, run.CheckFailed), brokenTool},
+			run.Fail, run.CheckFailed, "check sum",
+		},
+		{"a command fails in an interrupted run", []judgementEdit{
+			command(run.Fail, run.CheckFailed), judgingInterrupt,
+		}, run.Inconclusive, run.WasInterrupted, "interrupted"},
+
+		{
+			"a command did not run",
+			[]judgementEdit{command(run.Inconclusive, run.CheckNotRun)},
+			run.Inconclusive,
+			run.CheckNotRun, "check sum",
+		},
+		{
+			"a missed expectation",
+			[]judgementEdit{judgingExpectation(t, "leader_changes in recovery = 1")},
+			run.Fail, run.Missed, "leader_changes in recovery = 1: 0 leader changes in recovery, limit = 1",
+		},
+		{
+			"no completed read",
+			[]judgementEdit{judgingExpectation(t, "linearizable")},
+			run.Inconclusive, run.NothingSeen,
+			"nothing observed: none of the workload's 800 operations was a completed read, " +
+				"and the final reads check only the end state",
+		},
+		{"a broken load tool", []judgementEdit{brokenTool}, run.Inconclusive, run.ToolBroken, "broken"},
+		{
+			"HTTP requests fail at the end",
+			[]judgementEdit{http, stall},
+			run.Inconclusive, run.RequestFailing, "no writes",
+		},
+		{
+			"a write gap on a busy host",
+			[]judgementEdit{judgingProgress(verdictUnknown, run.HostBusy)},
+			run.Inconclusive, run.HostBusy, "no writes",
+		},
+		{"a starved testbed when timing does not matter", []judgementEdit{starved}, run.Pass, run.Held, passed},
+		{
+			"a starved testbed when timing matters",
+			[]judgementEdit{starved, met},
+			run.Inconclusive, run.TestbedLate, "testbed starved: late",
+		},
+		{"an undecided check", []judgementEdit{
+			judgingCheck(run.Check{Verdict: run.Inconclusive, Reason: run.Undecided, Why: "out of time"}),
+		}, run.Inconclusive, run.Undecided, "out of time"},
+		{"an unmeasured resource limit", []judgementEdit{
+			func(j *judgement) { j.rec.plan.Target.Resources = plan.ResourceMap{"n1": {}} },
+		}, run.Inconclusive, run.ResourceNotSeen, "the scenario's resources and link delays were never measured"},
+		{"a fault without effect", []judgementEdit{ineffective}, run.Inconclusive, run.FaultNotSeen, noEffect},
+		{"a late restart when timing does not matter", []judgementEdit{lateStart}, run.Pass, run.Held, passed},
+		{
+			"a late restart when timing matters",
+			[]judgementEdit{lateStart, met},
+			run.Inconclusive, run.FaultNotSeen, noEffect,
+		},
+		{"an unverified load entry", []judgementEdit{
+			func(j *judgement) { j.rec.loadEntries = []run.LoadEntry{{ID: "l1", Why: "too slow"}} },
+		}, run.Inconclusive, run.LoadNotSent, run.LoadEntry{ID: "l1"}.Label() + " was not verified: too slow"},
+		{"an unverified action", []judgementEdit{
+			func(j *judgement) { j.res.Actions = []run.Action{{ID: "a1", Kind: "member.add", Why: "timeout"}} },
+		}, run.Inconclusive, run.ActionNotSeen, "an action could not be verified: a1 member.add: timeout"},
+		{"an unverified fix", []judgementEdit{
+			func(j *judgement) { j.res.Fixes = []run.Fix{{ID: "fix1", Kind: "load.thin"}} },
+		}, run.Inconclusive, run.FixNotSeen, "a fix could not be verified: fix1 load.thin"},
+		{"an inconclusive expectation", []judgementEdit{
+			judgingExpectation(t, "p99 during f9 < 1s"),
+		}, run.Inconclusive, run.FaultNotFired, "p99 during f9 < 1s: there was no fault f9"},
+
+		{
+			"a crash under the host's limit of open files",
+			[]judgementEdit{judgingNodeCrash, func(j *judgement) {
+				j.rec.manifest.Host.FileLimit = 64
+				j.res.ClientErrors = []run.ClientError{{Text: "too many open files"}}
+			}},
+			run.Inconclusive, run.FileLimit,
+			"a process ran out of open files under the host's limit of 64, which may explain this: " + judgedNodeCrash,
+		},
+		{"a crash on a full host disk", []judgementEdit{
+			judgingNodeCrash, judgingEvent(run.Event{Type: run.SpaceShort, Text: "full"}),
+		}, run.Inconclusive, run.DiskFull, "full, which may explain this: " + judgedNodeCrash},
+		{"a tool that the host's policy blocked", []judgementEdit{
+			brokenTool, judgingEvent(run.Event{Type: run.PolicyDenied, Text: "denied"}),
+		}, run.Inconclusive, run.HostPolicy, "denied, which may explain this: broken"},
+		{"a crash with ignored compose keys", []judgementEdit{judgingNodeCrash, func(j *judgement) {
+			container := &plan.Container{Service: "db", Ignored: []string{"sysctls"}}
+			j.rec.plan.Target.Groups = []plan.Group{{Program: &plan.Program{Container: container}}}
+		}}, run.Fail, run.NodeEnded, judgedNodeCrash + "; possible cause: brownout ignores sysctls of db"},
+		{
+			"a violation after a power loss",
+			[]judgementEdit{
+				judgingViolation, judgingFault("power.loss", run.BitYes,
+					map[string]any{"strict_only_n": 0.0, "default_lost_n": 1.0}),
+			},
+			run.Violation, run.WriteLost,
+			"lost; the power loss discarded only what common file systems can lose (names: ordered)",
+		},
+	} {
+		j := newPassingJudgement(t, tt.edits...)
+		j.decideVerdict()
+		checkWholeValue(t, tt.name, []any{j.res.Verdict, j.res.ExitCode, j.res.Reason, j.res.Why},
+			[]any{tt.verdict, tt.verdict.ExitCode(), tt.reason, tt.why})
+	}
+}
+
+func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
+	type details struct {
+		warnings               []string
+		hidden                 run.Reason
+		failedStep             string
+		moreClients, guarantee bool
+	}
+	warning := func(text string) details { return details{warnings: []string{text}} }
+	noise := func(metric string) judgementEdit {
+		return func(j *judgement) {
+			j.res.Host = run.Noise{Noise: hostNoisy, Why: "throttled", Cause: &run.NoiseCause{Metric: metric}}
+		}
+	}
+	lateStart := func(effect run.Bit) judgementEdit {
+		return judgingFault("process.kill", effect, map[string]any{run.OnlyLate: true})
+	}
+	var (
+		timed      = judgingExpectation(t, "p50 in recovery < 1s")
+		failedStep = judgingEvent(run.Event{Type: run.StepFailed, Kind: "init", Text: "init failed"})
+		unsent     = func(j *judgement) { j.rec.history.anyUnsent = true }
+		tooSlow    = func(j *judgement) { j.rec.loadEntries = []run.LoadEntry{{ID: "l1"}} }
+		http       = func(j *judgement) { j.rec.plan.Load.Kind = plan.HTTPKind }
+		ownClient  = func(j *judgement) { j.rec.plan.Target.Program = &plan.Program{Client: []string{"./client"}} }
+		promised   = func(j *judgement) { j.rec.manifest.Target.Guarantees = &run.Guarantees{} }
+		diverged   = func(j *judgement) { j.res.Replicas = run.Replicas{Verdict: replicasDiverged, Why: "differ"} }
+	)
+	refusals := func(j *judgement) {
+		refused := history.Op{Kind: history.Put, Outcome: history.Fail, Return: 1, Error: "read only"}
+		j.rec.measuredOps = history.NewTable(slices.Repeat([]history.Op{refused}, 10))
+	}
+	idleAfterFault := func(j *judgement) {
+		j.rec.plan.Load.Endpoints = plan.RouteAny
+		j.rec.nodes = plan.Layout{{Name: "n1", Serves: true}}
+		j.rec.measuredOps.Add(&history.Op{Kind: history.Put, Outcome: history.OK, Node: "n1"})
+		judgingFault("net.delay", run.BitYes, nil)(j)
+	}
+	for _, tt := range []struct {
+		name  string
+		edits []judgementEdit
+		want  details
+	}{
+		{"nothing is wrong", []judgementEdit{ownClient, promised}, details{}},
+		{"a crash is the reason", []judgementEdit{judgingNodeCrash}, details{}},
+		{
+			"a hang outranks a crash",
+			[]judgementEdit{judgingNodeCrash, judgingProgress(progressHang, "")},
+			details{warnings: []string{judgedNodeCrash}, hidden: run.NodeEnded},
+		},
+		{"a client crash is the reason", []judgementEdit{judgingClientCrash}, details{}},
+		{
+			"a client crash after a fault",
+			[]judgementEdit{judgingClientCrash, judgingFaultEvent},
+			warning(judgedClientCrash),
+		},
+		{"a CPU quota is the reason", []judgementEdit{noise(run.OuterQuota), timed}, details{}},
+		{"a CPU quota does not matter", []judgementEdit{noise(run.OuterQuota)}, warning("throttled")},
+		{"other noise does not matter", []judgementEdit{noise(stolenCPUMetric)}, details{}},
+		{
+			"refused writes",
+			[]judgementEdit{refusals},
+			warning("the store refused 10 of the 10 writes (100 %) of the run: read only"),
+		},
+		{"refused HTTP requests", []judgementEdit{refusals, http}, details{}},
+		{"notes", []judgementEdit{
+			judgingEvent(run.Event{Type: run.Note, Kind: run.WarningNote, Text: "old\nkernel"}),
+			judgingEvent(run.Event{Type: run.Note, Text: "a plain note"}),
+			judgingEvent(run.Event{Type: run.NodeReady, Kind: run.WarningNote, Text: "no note"}),
+		}, warning("old kernel")},
+		{"a restart by policy", []judgementEdit{judgingEvent(run.Event{
+			T: s, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Expected: true, Restarted: true}),
+		})}, warning("n1 exited once, and its restart policy started it again")},
+		{
+			"a late restart",
+			[]judgementEdit{lateStart(run.BitNo)},
+			warning("fault f1 process.kill took effect, but the restart was late: late"),
+		},
+		{"a verified restart", []judgementEdit{lateStart(run.BitYes)}, details{}},
+		{"a violation", []judgementEdit{diverged, promised}, details{guarantee: true}},
+		{"a violation with the user's own client", []judgementEdit{diverged, promised, ownClient}, details{
+			guarantee: true,
+			warnings: []string{"no fault was injected, so check the outcomes of the client program (./client): " +
+				"it may report ok only for a request that the store acknowledged"},
+		}},
+		{
+			"a pass with an idle replica",
+			[]judgementEdit{idleAfterFault},
+			warning("n1 served no request after f1 net.delay " +
+				"was healed, so the checks say nothing about its state; lengthen timeline.recovery"),
+		},
+		{"an interrupt with an idle replica", []judgementEdit{idleAfterFault, judgingInterrupt}, details{}},
+		{"a failed setup step", []judgementEdit{failedStep}, details{failedStep: "init"}},
+		{"an interrupted setup step", []judgementEdit{failedStep, judgingInterrupt}, details{}},
+		{"the load was not sent for lack of clients", []judgementEdit{tooSlow, unsent}, details{moreClients: true}},
+		{"the load was not sent for another reason", []judgementEdit{tooSlow}, details{}},
+		{"unsent operations do not matter", []judgementEdit{unsent}, details{}},
+	} {
+		j := newPassingJudgement(t, tt.edits...)
+		j.decideVerdict()
+		res := j.res
+		got := details{res.Warnings, res.HiddenReason, res.FailedStep, res.Load.MoreClients, res.Guarantee != nil}
+		checkWholeValue(t, tt.name, got, tt.want)
+	}
+}
+
+func TestRunProblemNamesTheRootCause(t *testing.T) {
+	toolFailed := judgingEvent(run.Event{Type: run.ToolFailed, Text: "bench failed", Tail: []string{"usage"}})
+	testbedFailed := judgingEvent(run.Event{Type: run.TestbedFailed, Text: "no link\nlog"})
+	step := func(kind string) judgementEdit {
+		return judgingEvent(run.Event{Type: run.StepFailed, Kind: kind, Text: "failed", Tail: []string{"usage"}})
+	}
+	broken := finding{run.TestbedBroken, "the testbed failed: no link"}
+	clientCrash := finding{run.ClientBroken, judgedClientCrash}
+	for _, tt := range []struct {
+		name  string
+		edits []judgementEdit
+		want  finding
+	}{
+		{"no problem", nil, finding{}},
+		{
+			"no end",
+			[]judgementEdit{func(j *judgement) { j.rec.events = nil }},
+			finding{run.EndedEarly, "the run did not finish: its event log has no end"},
+		},
+		{
+			"a fault that the user healed",
+			[]judgementEdit{judgingEvent(run.Event{T: s, Type: run.FaultRemoved, Fault: "f1", Kind: "net.delay"})},
+			finding{run.ChangedByHand, "changed by hand: the user healed f1 net.delay early, at 1s"},
+		},
+		{
+			"a held phase",
+			[]judgementEdit{judgingEvent(run.Event{T: s, Type: run.PhaseHeld, Phase: "fault"})},
+			finding{run.ChangedByHand, "changed by hand: the user held the phase fault at 1s"},
+		},
+		{"a failed tool", []judgementEdit{toolFailed}, finding{run.ToolBroken, "bench failed; its output ends: usage"}},
+		{"a failed tool on a broken testbed", []judgementEdit{toolFailed, testbedFailed}, broken},
+		{"a refused login", []judgementEdit{step(string(run.LoginRefused))}, finding{run.LoginRefused, "failed"}},
+		{"a failed step", []judgementEdit{step("init")}, finding{run.SetupFailed, "failed; its output ends: usage"}},
+		{"the host ran out of memory", []judgementEdit{judgingHostOOM}, finding{run.NodeEnded, judgedHostOOM}},
+		{"a client crash", []judgementEdit{judgingClientCrash}, clientCrash},
+		{"a client crash after a fault", []judgementEdit{judgingClientCrash, judgingFaultEvent}, finding{}},
+		{"a client crash on a broken testbed", []judgementEdit{judgingClientCrash, testbedFailed}, clientCrash},
+		{
+			"a client crash and a node crash",
+			[]judgementEdit{judgingClientCrash, judgingNodeCrash},
+			finding{run.NodeEnded, judgedNodeCrash},
+		},
+		{
+			"one lost packet",
+			[]judgementEdit{func(j *judgement) { j.res.Wire.Lost = 1 }},
+			finding{run.TestbedLate, "testbed starved: the link emulator was overloaded and dropped 1 packets"},
+		},
+	} {
+		checkWholeValue(t, tt.name, newPassingJudgement(t, tt.edits...).findRunProblem(), tt.want)
+	}
+}
+
+func TestNodeCrashIsNotBlamedOnTheStoreAfterExternalInterference(t *testing.T) {
+	reverted := func(node string, start int64) judgementEdit {
+		return func(j *judgement) {
+			j.res.Faults = []run.Fault{{
+				Nodes: []string{node}, Start: start,
+				Measured: run.Undone.Mark(map[string]any{}),
+			}}
+		}
+	}
+	overLimit := judgingEvent(run.Event{
+		T: 2 * s, Type: run.NodeOOM, Node: "n1",
+		Data: run.Pack(run.OOMData{Limit: 1 << 20}),
+	})
+	crash := finding{run.NodeEnded, judgedNodeCrash}
+	for _, tt := range []struct {
+		name string
+		edit judgementEdit // n1 crashes at 2 s
+		want finding
+	}{
+		{"an ordinary fault on the node", judgingFault("net.delay", run.BitYes, nil), crash},
+		{"a reverted fault that began at the crash", reverted("n1", 2*s), finding{}},
+		{"a reverted fault on another node", reverted("n2", s), crash},
+		{"a reverted fault that began later", reverted("n1", 2*s+1), crash},
+		{"the host ran out of memory", judgingHostOOM, finding{}},
+		{"the node exceeded its memory limit", overLimit, finding{
+			run.MemoryExceeded,
+			"n1 exceeded its memory limit of 1 MiB (target.resources.memory) at 2s and was OOM-killed",
+		}},
+	} {
+		checkWholeValue(t, tt.name, newPassingJudgement(t, judgingNodeCrash, tt.edit).findNodeCrash(), tt.want)
+	}
+}
+
+func TestUnexplainedWriteGapIsBlamedOnTheClientOnlyIfItFailedMostWrites(t *testing.T) {
+	gap := judgingProgress(verdictUnknown, "")
+	failedWrite := func(j *judgement) {
+		j.rec.measuredOps.Add(&history.Op{
+			Kind: history.Put, Outcome: history.Unknown, Due: 2 * s, Call: 2 * s, Return: 3 * s,
+			Error: string(history.ClientExited),
+		})
+	}
+	noAttempts := func(j *judgement) { j.res.Progress.Tried = 0 }
+	late := finding{run.TestbedLate, "no writes"}
+	for _, tt := range []struct {
+		name  string
+		edits []judgementEdit
+		want  finding
+	}{
+		{"a hang", []judgementEdit{judgingProgress(progressHang, "")}, finding{}},
+		{"an empty period", []judgementEdit{gap, func(j *judgement) { j.res.Progress.End = s }}, finding{}},
+		{"no client crash", []judgementEdit{gap, noAttempts}, late},
+		{"a client crash at another time", []judgementEdit{gap, judgingClientCrash}, late},
+		{
+			"a client crash on half of the writes",
+			[]judgementEdit{gap, judgingClientCrash, failedWrite},
+			finding{run.ClientBroken, judgedClientCrash},
+		},
+	} {
+		checkWholeValue(t, tt.name, newPassingJudgement(t, tt.edits...).writeGapExcuse(), tt.want)
+	}
+}
+
+func TestUndecidedCheckIsReportedBeforeACheckWithoutData(t *testing.T) {
+	check := func(name string, reason run.Reason) run.Check {
+		return run.Check{Name: name, Verdict: run.Inconclusive, Reason: reason, Why: name}
+	}
+	unread := &run.FinalReadsData{Keys: 5, Unread: 1, Took: 2 * s}
+	durable := []run.Check{check("durable", run.Undecided)}
+	for _, tt := range []struct {
+		name       string
+		checks     []run.Check
+		finalReads *run.FinalReadsData
+		want       finding
+	}{
+		{
+			"no data twice",
+			[]run.Check{check("a", run.NothingSeen), check("b", run.NothingSeen)},
+			nil,
+			finding{run.NothingSeen, "a"},
+		},
+		{
+			"undecided second",
+			[]run.Check{check("a", run.NothingSeen), check("b", run.Undecided)},
+			unread,
+			finding{run.Undecided, "b"},
+		},
+		{"no final reads", durable, nil, finding{run.Undecided, "durable"}},
+		{"all keys were read", durable, &run.FinalReadsData{Keys: 5}, finding{run.Undecided, "durable"}},
+		{
+			"a key was not read", durable, unread,
+			finding{run.Undecided, "durable; 1 of 5 written keys could not be read within 2s after the run"},
+		},
+	} {
+		j := judgement{rec: &record{testbed: testbedEvents{finalReads: tt.finalReads}}, checks: tt.checks}
+		checkWholeValue(t, tt.name, j.findInconclusiveCheck(), tt.want)
+	}
+}
+
+func TestLinearizabilityOfKeysNeedsACompletedRead(t *testing.T) {
+	const none = "nothing observed: none of the workload's 1 operations was a completed read, " +
+		"and the final reads check only the end state"
+	for _, tt := range []struct {
+		name, workload, expect string
+		kind                   history.Kind
+		outcome                history.Outcome
+		want                   string
+	}{
+		{"only a put", "", "linearizable", history.Put, history.OK, none},
+		{"a failed get", "", "linearizable", history.Get, history.Fail, none},
+		{"a get", "", "linearizable", history.Get, history.OK, ""},
+		{"a compare-and-swap", "", "linearizable", history.CAS, history.OK, ""},
+		{"a range read", "", "linearizable", history.Range, history.OK, ""},
+		{"only durability is expected", "", "durable", history.Put, history.OK, ""},
+		{"another workload", "watch", "linearizable", history.Put, history.OK, ""},
+	} {
+		j := newSmallJudgement(newSmallRecord(t, history.Op{Kind: tt.kind, Outcome: tt.outcome}))
+		j.rec.plan.Load.Kind = tt.workload
+		judgingExpectation(t, tt.expect)(j)
+		checkWholeValue(t, tt.name, j.noReadsReason(), tt.want)
+	}
+}
+
+func TestUnverifiedFaultIsAppendedOnlyToReasonsThatDoNotExplainIt(t *testing.T) {
+	const appended = "x; fault f1 net.delay did not take effect as requested: late"
+	faults := []judgementEdit{judgingFault("disk.delay", run.BitYes, nil), judgingFault("net.delay", run.BitNo, nil)}
+	j := newPassingJudgement(t, faults...)
+	for reason, want := range map[run.Reason]string{
+		run.TestbedLate: appended, run.SetupFailed: "x", run.ToolBroken: "x",
+		run.LoginRefused: "x", run.FaultNotHealed: "x",
+	} {
+		checkWholeValue(t, string(reason), j.withUnverifiedFault(finding{reason, "x"}), finding{reason, want})
+	}
+	checkWholeValue(t, "no reason", j.withUnverifiedFault(finding{}), finding{})
+	interrupt := finding{run.WasInterrupted, "interrupted"}
+	j = newPassingJudgement(t, append(faults, judgingInterrupt)...)
+	checkWholeValue(t, "an interrupt", j.withUnverifiedFault(interrupt), interrupt)
+}
+
+func TestFaultWasInjectedIfItHasAProviderOrATime(t *testing.T) {
+	unmeasured := finding{run.FaultUnmeasured, "fault f1 net.delay could not be verified"}
+	for _, tt := range []struct {
+		name  string
+		fault run.Fault
+		want  finding
+	}{
+		{"neither", run.Fault{}, finding{run.FaultNotFired, "fault f1 net.delay was never injected"}},
+		{"a provider", run.Fault{Provider: "wire"}, unmeasured},
+		{"a start", run.Fault{Start: s}, unmeasured},
+		{"an end", run.Fault{End: s}, unmeasured},
+	} {
+		tt.fault.ID = "f1"
+		tt.fault.Kind = "net.delay"
+		checkWholeValue(t, tt.name, unverifiedFaultFinding(&tt.fault), tt.want)
+	}
+}
