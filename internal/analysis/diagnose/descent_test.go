@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"fmt"
 	"testing"
 
 	"brownout/internal/run"
@@ -38,5 +39,223 @@ func TestWaitForAPeerIsDividedBetweenLinkAndPeer(t *testing.T) {
 			t.Errorf("%s: %+v on the link and %g ns in all, want %g and %g", tt.name, onLink, walk.latency,
 				tt.wantOnLink, wait)
 		}
+	}
+}
+
+func TestServerLoadsCompareTheRequestRateAndFindHeavyGC(t *testing.T) {
+	now := oneSecondOf(servedAt{"n1": {clientGroup(30, 1, "cpu")}, "n2": {clientGroup(30, 1, "cpu")}})
+	now.nodes["n1"].cpuByThread = map[string]float64{"GC Thread#0": 2, "main": 3}
+	now.nodes["n2"].cpuByThread = map[string]float64{"GC Thread#0": 1, "main": 2}
+	before := oneSecondOf(servedAt{"n1": {clientGroup(5, 1, "cpu")}})
+	before.nodes["n1"].tracedNS = 0.5e9
+	totals := func(n float64) requestTotals {
+		return requestTotals{count: n, ns: n * 1e6, parts: []run.RequestPart{parsePart(n, "cpu")}}
+	}
+	assertAlike(t, "servers", serverLoads(now, before), map[string]server{
+		"n1": {now: totals(30), before: totals(5), requestRateRatio: 3, gcHeavy: true},
+		"n2": {now: totals(30)},
+	})
+}
+
+func TestCodecShareNeedsATenthOfACPU(t *testing.T) {
+	assertAlike(t, "shares", codecShares(run.Account{Nodes: []run.NodeAccount{
+		{Node: "n1", Time: map[run.State]float64{run.InCodec: 0.1, run.OnCPU: 0.3}},
+		{Node: "n2", Time: map[run.State]float64{run.InCodec: 0.09}},
+	}}), map[string]float64{"n1": 0.25})
+}
+
+func TestWalkAveragesOverTheRequestsOfAllClients(t *testing.T) {
+	traffic := oneSecondOf(servedAt{
+		"n1": {servedGroup(clientEnd, 3, parsePart(4, "cpu"), parsePart(8, "unsent"), parsePart(12, "unsent peer=n3"))},
+		"n2": {clientGroup(1, 8, "disk")},
+		"n3": {servedGroup("n2", 9, parsePart(100, "cpu"))}, // no client waits for these requests
+	})
+	traffic.codecShare = map[string]float64{"n1": 0.25}
+	traffic.links = statsByLink{{clientEnd, "n2"}: {baseRTT: 4e6}, {clientEnd, "n3"}: {baseRTT: 4e6}}
+	d := traffic.walkCallGraph(nil, isFromClient)
+	assertAlike(t, "costs", timesOfWalk(d), timeBySite{
+		{run.OnCPU, "n1", ""}: 2.25e6, {run.InCodec, "n1", ""}: 0.75e6,
+		{run.OnLink, "n1", clientEnd}: 6e6, {run.OnLink, "n1", "n3"}: 9e6,
+		{run.InDisk, "n2", ""}: 2e6, {run.OnLink, "n2", clientEnd}: 1e6,
+	})
+	assertAlike(t, "count, rate and latency", []float64{d.requestCount, d.requestRate, d.latency},
+		[]float64{4, 4e-9, 21e6})
+
+	nothing := traffic.walkCallGraph(nil, func(string, run.Served) bool { return false })
+	assertAlike(t, "costs without requests", timesOfWalk(nothing), nil)
+}
+
+func TestCallIsFollowedIntoThePeerIfItsRequestsWereTraced(t *testing.T) {
+	link, peer := costSite{run.OnLink, "n1", "db"}, costSite{run.OnDependent, "n1", "db"}
+	disk, unknown := costSite{run.InDisk, "db", ""}, costSite{run.Unexplained, "n1", ""}
+	traced := []run.Served{servedGroup("n1", 1, parsePart(3, "disk"))}
+	otherPort := servedGroup("n1", 1, parsePart(3, "disk"))
+	otherPort.Port = "81"
+	timed := run.Calls{Count: 1, NS: 20e6}
+	joined := run.Calls{Count: 1, NS: 20e6, Joined: 1, Network: 1e6, Connects: 1, ConnectNS: 8e6}
+	// The client's request waits 10 ms for the peer.
+	for _, tt := range []struct {
+		name, wait string
+		rtt        float64
+		calls      run.Calls
+		atPeer     []run.Served
+		want       timeBySite
+	}{
+		{
+			"joined calls have a measured network time", "peer", 2e6, joined, traced,
+			timeBySite{link: 2.5e6, disk: 7.5e6},
+		},
+		{"other calls take one round trip", "peer", 2e6, timed, traced, timeBySite{link: 1e6, disk: 9e6}},
+		{"the peer was not traced", "peer", 2e6, joined, nil, timeBySite{link: 1e6, peer: 9e6}},
+		{"it served another port", "peer", 2e6, timed, []run.Served{otherPort}, timeBySite{link: 1e6, peer: 9e6}},
+		{
+			"it served another caller", "peer", 2e6, timed,
+			[]run.Served{servedGroup("n2", 1, parsePart(3, "disk"))},
+			timeBySite{link: 1e6, peer: 9e6},
+		},
+		{"a handshake is not a request", "peer/connect", 2e6, joined, traced, timeBySite{link: 2.5e6, peer: 7.5e6}},
+		{"an acknowledgement is not a call", "peer/relayed", 2e6, timed, nil, timeBySite{link: 2e6, peer: 8e6}},
+		{"no call was timed", "peer", 2e6, run.Calls{}, nil, timeBySite{link: 2e6, peer: 8e6}},
+		{"the link takes 40 %", "peer", 8e6, timed, nil, timeBySite{link: 4e6, peer: 6e6}},
+		{"a slower link may explain the rest too", "peer", 10e6, timed, nil, timeBySite{link: 5e6, unknown: 5e6}},
+		{"the same link to a traced peer", "peer", 10e6, timed, traced, timeBySite{link: 5e6, disk: 5e6}},
+	} {
+		traffic := oneSecondOf(servedAt{"n1": {clientGroup(1, 10, tt.wait+" peer=db")}, "db": tt.atPeer})
+		traffic.nodes["n1"].calls = map[run.Endpoint]run.Calls{endpoint("db"): tt.calls}
+		traffic.links = statsByLink{{"db", "n1"}: {baseRTT: tt.rtt}}
+		assertAlike(t, tt.name, timesOfWalk(traffic.walkCallGraph(nil, isFromClient)), tt.want)
+	}
+}
+
+func TestWalkStopsAtCyclesDeepPathsAndTinyCalls(t *testing.T) {
+	// chain returns one request that passes through the nodes in turn, and spends ms milliseconds on the last CPU.
+	chain := func(ms float64, nodes ...string) servedAt {
+		served := servedAt{}
+		caller := clientEnd
+		for i, node := range nodes {
+			wait := "cpu"
+			if i+1 < len(nodes) {
+				wait = "peer peer=" + nodes[i+1]
+			}
+			served[node] = append(served[node], servedGroup(caller, 1, parsePart(ms, wait)))
+			caller = node
+		}
+		return served
+	}
+	var deep []string
+	for i := range maxCallDepth + 1 {
+		deep = append(deep, fmt.Sprint("n", i+1))
+	}
+	for _, tt := range []struct {
+		name   string
+		served servedAt
+		want   timeBySite
+	}{
+		{"a node calls itself once", chain(1, "n1", "n1"), timeBySite{{run.OnCPU, "n1", ""}: 1e6}},
+		{"a cycle", chain(1, "n1", "n2", "n1"), timeBySite{{run.OnDependent, "n2", "n1"}: 1e6}},
+		{"the deepest path", chain(1, deep[:maxCallDepth]...), timeBySite{{run.OnCPU, "n8", ""}: 1e6}},
+		{"one node more", chain(1, deep...), timeBySite{{run.OnDependent, "n8", "n9"}: 1e6}},
+		{"a call of 1 µs", chain(0.001, "n1", "n2"), timeBySite{{run.OnCPU, "n2", ""}: 1e3}},
+		{"a shorter call", chain(0.0005, "n1", "n2"), timeBySite{{run.OnDependent, "n1", "n2"}: 500}},
+	} {
+		assertAlike(t, tt.name, timesOfWalk(oneSecondOf(tt.served).walkCallGraph(nil, isFromClient)), tt.want)
+	}
+}
+
+func TestRoundTripShareCountsOneRoundTripForEachWaitForThePeer(t *testing.T) {
+	const wait = "blocked/thread peer/relayed peer=db"
+	d := &callGraphWalk{clusterTraffic: oneSecondOf(servedAt{"n1": {servedGroup(clientEnd, 2,
+		parsePart(9, wait),
+		parsePart(1, "peer peer=db"), // shorter than a round trip
+		parsePart(100, "unread peer peer=db"),
+		parsePart(100, "peer peer=cache"),
+		parsePart(100, "peer disk peer=db"),
+	)}})}
+	assertAlike(t, "share", d.roundTripShare("n1", parseWait(wait), linkStats{baseRTT: 2e6}), (2.0+1)/(9+1))
+}
+
+func TestCostIsInferredIfNoThreadIsKnownToHoldTheRequest(t *testing.T) {
+	for _, tt := range []struct {
+		wait      string
+		handedOff int64 // of 10 requests
+		want      float64
+	}{
+		{"queued cpu", 0, 1e6},
+		{"blocked/timer in=futex", 2, 0},
+		{"blocked/timer in=futex", 3, 1e6},
+		{"unread blocked/timer in=futex", 0, 1e6},
+		{"unread blocked/timer in=sleep", 0, 0},
+		{"unread blocked/timer in=sleep", 3, 1e6},
+		{"unread disk", 3, 0},
+	} {
+		g := clientGroup(10, 1, tt.wait)
+		g.HandedOff = tt.handedOff
+		costs := analysisOf(nil, oneSecondOf(servedAt{"n1": {g}})).costs
+		assertAlike(t, fmt.Sprintf("%s, %d handed off", tt.wait, tt.handedOff), costs[0].inferredNS, tt.want)
+	}
+}
+
+func TestCostsAreSortedByIncreaseAndTheirWaitsByTime(t *testing.T) {
+	path := []string{clientEnd, "n1"}
+	wait := func(text string, ns float64) measuredWait { return measuredWait{RequestWait: parseWait(text), ns: ns} }
+	now := &callGraphWalk{costs: map[costSite]*siteCost{}}
+	now.addCost(path, run.OnCPU, "", wait("cpu", 20))
+	now.addCost(path, run.InDisk, "", wait("disk", 1))
+	now.addCost(path, run.InDisk, "", wait("disk/sync", 5))
+	now.addCost(path, run.InDisk, "", wait("disk", 2))
+	before := &callGraphWalk{costs: map[costSite]*siteCost{}}
+	before.addCost(path, run.OnCPU, "", wait("cpu", 19))
+	assertAlike(t, "costs", now.costsComparedWith(before), []siteCost{
+		{
+			costSite: costSite{run.InDisk, "n1", ""}, ns: 8, callPath: path,
+			waits: []measuredWait{wait("disk/sync", 5), wait("disk", 3)},
+		},
+		{
+			costSite: costSite{run.OnCPU, "n1", ""}, ns: 20, baselineNS: 19, callPath: path,
+			waits: []measuredWait{wait("cpu", 20)},
+		},
+	})
+}
+
+func TestTracedPartsLeaveTheUncoveredLatencyUnexplained(t *testing.T) {
+	walk := func(cpu, disk float64) *callGraphWalk {
+		g := servedGroup(clientEnd, 1, parsePart(cpu, "cpu"), parsePart(disk, "disk"))
+		return oneSecondOf(servedAt{"n1": {g}}).walkCallGraph(nil, isFromClient)
+	}
+	assertAlike(t, "half is covered", walk(1, 3).exportParts(8e6, 0.5), []run.Part{
+		{State: run.Unexplained, NS: 4e6, Share: 0.5},
+		{State: run.InDisk, Node: "n1", NS: 3e6, Share: 0.375},
+		{State: run.OnCPU, Node: "n1", NS: 1e6, Share: 0.125},
+	})
+	assertAlike(t, "a part of 0.01 % is left out", walk(1, 9999).exportParts(1e10, 1), []run.Part{
+		{State: run.InDisk, Node: "n1", NS: 9999e6, Share: 0.9999},
+	})
+}
+
+func TestSlowRequestBreakdownCoversAtLeastOnePercentAndAtMostHalf(t *testing.T) {
+	onDisk := []run.Part{{State: run.InDisk, Node: "n1", NS: 100e6, Share: 1}}
+	for _, tt := range []struct {
+		name                string
+		fast, slow, slowest int64
+		want                run.Account
+	}{
+		{"1 % is slow", 99, 1, 0, run.Account{SlowParts: onDisk, SlowFrom: 64e6, SlowShare: 0.01}},
+		{"half is slow", 50, 50, 0, run.Account{SlowParts: onDisk, SlowFrom: 64e6, SlowShare: 0.5}},
+		{"more than half is slow", 49, 51, 0, run.Account{}},
+		{"the highest bucket is too small alone", 196, 3, 1, run.Account{
+			SlowFrom: 64e6, SlowShare: 0.02, SlowParts: []run.Part{
+				{State: run.Asleep, Node: "n1", NS: 225e6, Share: 0.75},
+				{State: run.InDisk, Node: "n1", NS: 75e6, Share: 0.25},
+			},
+		}},
+	} {
+		d := oneSecondOf(servedAt{"n1": {
+			clientGroup(tt.fast, 1, "cpu"), clientGroup(tt.slow, 100, "disk"),
+			clientGroup(tt.slowest, 900, "blocked/timer"),
+			servedGroup("n2", 50, parsePart(5000, "cpu")), // not from the clients
+		}}).walkCallGraph(nil, isFromClient)
+		var got run.Account
+		d.addSlowRequestBreakdown(&got, isFromClient)
+		assertAlike(t, tt.name, got, tt.want)
 	}
 }

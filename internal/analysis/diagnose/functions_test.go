@@ -98,3 +98,78 @@ func TestLockSeenInFewStackSamplesIsNotBlamed(t *testing.T) {
 		t.Error(d.Text)
 	}
 }
+
+func TestStackOfARequestOrOfTheKernelIsNamedAfterTheProgram(t *testing.T) {
+	const condition = ";__x64_sys_futex;futex_wait;[condition]"
+	for _, tt := range []struct {
+		on     bool
+		frames string
+		want   codeLocation
+	}{
+		{false, "[request];main;next" + condition, codeLocation{kind: "off.request", function: "next"}},
+		{false, "[request];main;flush;__x64_sys_fsync;do_fsync", codeLocation{kind: "off.fsync", function: "flush"}},
+		{false, "main;fetch;__x64_sys_recvfrom;tcp_recvmsg;sk_wait_data", codeLocation{kind: "off.network"}},
+		{true, "serve;read", codeLocation{kind: "on.other", function: "serve"}},
+		{true, "serve;read_config", codeLocation{kind: "on.other", function: "read_config"}},
+		{true, "serve;ksys_work;helper", codeLocation{kind: "on.other", function: "serve"}},
+		{true, "serve;asm_interrupt;helper", codeLocation{kind: "on.other", function: "serve"}},
+		{true, "serve;el0_svc;helper", codeLocation{kind: "on.other", function: "serve"}},
+		{true, "asm_interrupt;helper", codeLocation{kind: "on.other"}},
+		{true, "[libjson_dump.so];json_dump", codeLocation{kind: "on.serialization", function: "json_dump"}},
+	} {
+		assertAlike(t, tt.frames, classifyStack(tt.frames, tt.on), tt.want)
+	}
+}
+
+// stackSeries returns observations of n1 with one stack sample at 0 s and one at 0.1 s.
+func stackSeries(locations map[codeLocation]*series) *Observed {
+	return &Observed{nodes: metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0, 0)}}, locations: locations}
+}
+
+func TestFunctionMustDoubleAndRiseByMoreThanSamplingNoise(t *testing.T) {
+	first, second, unsampled := span{0, 0.1e9}, span{0.1e9, 0.2e9}, span{1e9, 2e9}
+	// One sample counts the threads five times, so the noise in 1.25 blocked threads is 2*sqrt(1.25/5) = 1.
+	for _, tt := range []struct {
+		name             string
+		at               codeLocation
+		before, now      float64
+		baseline, period span
+		want             bool
+	}{
+		{"more than the noise", codeLocation{"n1", "off.lock", "f"}, 0, 1.25, first, second, true},
+		{"as much as the noise", codeLocation{"n1", "off.lock", "f"}, 0.25, 1.25, first, second, false},
+		{"CPUs are sampled more often", codeLocation{"n1", "on.lock", "f"}, 0.25, 1.25, first, second, true},
+		{"twice as many threads", codeLocation{"n1", "off.lock", "f"}, 10, 20, first, second, true},
+		{"less than twice as many", codeLocation{"n1", "off.lock", "f"}, 11, 20, first, second, false},
+		{"another node", codeLocation{"n2", "off.lock", "f"}, 0, 20, first, second, false},
+		{"a stack of another state", codeLocation{"n1", "off.fsync", "f"}, 0, 20, first, second, false},
+		{"no samples in the baseline", codeLocation{"n1", "off.lock", "f"}, 0, 20, unsampled, second, false},
+		{"no samples in the period", codeLocation{"n1", "off.lock", "f"}, 0, 20, first, unsampled, false},
+	} {
+		o := stackSeries(map[codeLocation]*series{tt.at: gaugeFrom(0, tt.before, tt.now)})
+		_, ok := o.functionSignal(cause{run.OnLocks, "n1"}, tt.period, []span{tt.baseline})
+		assertAlike(t, tt.name, ok, tt.want)
+	}
+}
+
+func TestFunctionSignalNamesTheLargestIncrease(t *testing.T) {
+	o := stackSeries(map[codeLocation]*series{
+		{"n1", "off.lock", "a"}: gaugeFrom(0, 0, 4),
+		{"n1", "off.lock", "b"}: gaugeFrom(0, 1, 9),
+		{"n1", "off.lock", "c"}: gaugeFrom(0, 0, 8), // a tie goes to the first name
+		{"n1", "on.other", "d"}: gaugeFrom(0, 5, 10),
+	})
+	now := span{0.1e9, 0.2e9}
+	// Repeat, so that a result that depends on the order of the map is noticed.
+	for i := 0; i < 20 && !t.Failed(); i++ {
+		got, _ := o.functionSignal(cause{run.OnLocks, "n1"}, now, []span{{0, 0.1e9}})
+		assertAlike(t, "with a baseline", got, run.Signal{
+			Name: "threads blocked in b", Node: "n1", Before: 1, Now: 9, Unit: "count",
+			Why: "the function with the largest increase in stack samples",
+		})
+	}
+	got, _ := o.functionSignal(cause{run.OnLocks, "n1"}, now, nil)
+	assertAlike(t, "without a baseline", got, run.Signal{
+		Name: "CPU time in d", Node: "n1", Now: 10, Unit: "share", Why: "the function with the most stack samples",
+	})
+}

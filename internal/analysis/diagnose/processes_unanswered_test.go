@@ -20,3 +20,44 @@ func TestUnansweredRequestsAreReportedButNotBlamed(t *testing.T) {
 		t.Errorf("%s: %s, %+v", d.Answer, d.Text, d.Bottleneck)
 	}
 }
+
+func TestUnansweredRequestsLeadTheEvidenceOnlyIfNoCauseWasFound(t *testing.T) {
+	in := &Inspection{Processes: []Process{{Name: "db", Unanswered: []Unanswered{{Port: 80, Age: 5e9, Unread: true}}}}}
+	const (
+		line = "db: on port 80, 1 request has had no reply for 5s; the server has not read the data"
+		but  = ", but 1 request has had no reply for 5s"
+	)
+	for _, tt := range []struct {
+		answer       run.Answer
+		wantSuffix   string
+		wantEvidence []string
+	}{
+		{run.None, but, []string{line, "other"}},
+		{run.Named, "", []string{"other", line}},
+	} {
+		d := &run.Diagnosis{
+			Answer: tt.answer, Text: "a", Bottleneck: &run.Bottleneck{Text: "b", Evidence: []string{"other"}},
+		}
+		in.reportUnanswered(d)
+		assertAlike(t, "text", d.Text, "a"+tt.wantSuffix)
+		assertAlike(t, "bottleneck", d.Bottleneck,
+			&run.Bottleneck{Text: "b" + tt.wantSuffix, Evidence: tt.wantEvidence})
+		if len(d.Missing) != 1 || !strings.HasPrefix(d.Missing[0], "what the requests without a reply wait for") {
+			t.Errorf("%s: missing %q, want the reason for the waits", tt.answer, d.Missing)
+		}
+	}
+}
+
+func TestUnansweredRequestsAreGroupedByPortWithTheLargestGroupFirst(t *testing.T) {
+	p := Process{Name: "db", Unanswered: []Unanswered{{Port: 81, Age: 9e9}, {Port: 80, Age: 3e9}, {Port: 80, Age: 2e9}}}
+	assertAlike(t, "lines", p.unansweredLines(), []string{
+		"db: on port 80, 2 requests have had no reply for up to 3s",
+		"db: on port 81, 1 request has had no reply for 9s",
+	})
+}
+
+func TestDiagnosisIsUnchangedIfAllRequestsWereAnswered(t *testing.T) {
+	d := &run.Diagnosis{Answer: run.None, Bottleneck: &run.Bottleneck{}}
+	(&Inspection{Processes: []Process{{Name: "db"}}}).reportUnanswered(d)
+	assertAlike(t, "diagnosis", d, &run.Diagnosis{Answer: run.None, Bottleneck: &run.Bottleneck{}})
+}

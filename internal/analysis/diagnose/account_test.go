@@ -1,0 +1,203 @@
+package diagnose
+
+import (
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestAccountDerivesEachNodesShareFromRoleAndTraffic(t *testing.T) {
+	type node struct {
+		role    string
+		share   float64
+		standby bool
+	}
+	leader := node{roleLeader, 1, false}
+	standby := node{roleFollower, 0, true}
+	follower := func(share float64) node { return node{roleFollower, share, false} }
+	for _, tt := range []struct {
+		name                string
+		leaderBefore, leads string
+		traffic             []float64 // bytes from clients to n1, n2 and n3
+		proxy               string
+		want                []node
+	}{
+		{"the leader serves all clients", "n1", "n1", []float64{100, 0, 0}, "", []node{leader, standby, standby}},
+		{
+			"a tenth is too little to count", "n1", "n1",
+			[]float64{60, 30, 10},
+			"",
+			[]node{leader, follower(0.3), follower(0)},
+		},
+		{"no replica serves most", "n1", "n1", []float64{50, 45, 5}, "", []node{leader, follower(0.45), follower(0)}},
+		{"a follower serves most", "n1", "n1", []float64{20, 80, 0}, "", []node{leader, follower(0.8), standby}},
+		{"the leadership moved", "n1", "n2", []float64{0, 0, 0}, "", []node{leader, leader, follower(0)}},
+		{"roles are unknown", "n1", "", []float64{0, 0}, "", []node{{share: 1}, {}}},
+		{"no leader and no traffic", "", "", []float64{0, 0}, "", []node{{share: 1}, {share: 1}}},
+		{"no leader, and one node has the traffic", "", "", []float64{100, 0}, "", []node{{share: 1}, {}}},
+		{"the only node", "n9", "", []float64{0}, "", []node{{share: 1}}},
+		{
+			"a proxy serves the clients", "n1", "n1",
+			[]float64{0, 0, 100},
+			"n3",
+			[]node{leader, follower(0), {"proxy", 1, false}},
+		},
+		{"an idle proxy", "n1", "n1", []float64{100, 0, 0}, "n3", []node{leader, standby, {role: "proxy"}}},
+	} {
+		o := &Observed{
+			nodes:            metricsByNode{cacheNode: {"tcp.client_received_bytes": evenCounter(1000)}},
+			nonReplicaGroups: map[string]string{tt.proxy: "proxy"},
+		}
+		for i, bytes := range tt.traffic {
+			o.nodes[[]string{"n1", "n2", "n3"}[i]] = nodeMetrics{"tcp.client_received_bytes": evenCounter(bytes)}
+		}
+		if tt.leads != "" {
+			o.nodes[tt.leads]["runtime.raft_role"] = gaugeFrom(0, 2)
+		}
+		a := o.readAccount(span{0, 1e9}, 1, tt.leaderBefore)
+		var got []node
+		for _, name := range a.nodeNames {
+			got = append(got, node{a.nodes[name].role, a.nodes[name].requestShare, a.nodes[name].isStandby})
+		}
+		assertAlike(t, tt.name, got, tt.want)
+	}
+}
+
+func TestAccountHoldsTheRequestsTheHostAndTheLinks(t *testing.T) {
+	o := &Observed{
+		ops: []packedOp{
+			timedOp(history.Put, 0, 0, 2e6), timedOp(history.Get, 1e6, 1e6, 90e6), timedOp(history.Put, 2e6, 2e6, 6e6),
+		},
+		nodes: metricsByNode{
+			hostNode:  {"host.busy_ns": evenCounter(2e9), "host.fsync_ns": gaugeFrom(0, 7e6)},
+			cacheNode: {"cgroup.cpu_ns": evenCounter(0.25e9)},
+			"n1": {
+				"cgroup.cpu_ns": evenCounter(0.5e9), "sched.cpus": gaugeFrom(0, 4), "sched.wait_ns": evenCounter(0.1e9),
+				"link.to_client_ns": gaugeFrom(0, 5e4), "tcp.client_segments": evenCounter(1000),
+			},
+		},
+	}
+	a := o.readAccount(span{0, 50e6}, 1, "n1")
+	assertAlike(t, "period", a.period, period{
+		span: span{0, 50e6}, leader: "n1", requestClass: 1, latency: 3e6, serviceTime: 3e6,
+		requestRate: 60e-9, classRequestRate: 40e-9, hostBusyCPUs: 2, otherProcessCPUs: 1.25,
+		links: statsByLink{{clientEnd, "n1"}: {baseRTT: 5e4}},
+	})
+	assertAlike(t, "mean latency", a.meanLatency, 3e6)
+	assertAlike(t, "mean service time", a.meanServiceTime, 3e6)
+	assertAlike(t, "fsync probe", a.hostFsyncLatency, 7e6)
+	assertAlike(t, "CPUs", a.nodes["n1"].allowedCPUs, 4)
+	assertAlike(t, "run-queue wait", a.nodes["n1"].runQueueWait, 0.1)
+	assertAlike(t, "RTT", a.reading("n1", meterCalled(clientRTTName)), waitReading(5e4))
+	assertAlike(t, "an unknown node", a.reading("n9", 0), meterReading{})
+}
+
+func TestRequestRateWithoutAHistoryIsThatOfTheBusiestNode(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		n1, n2, want float64 // per second
+	}{
+		{"two busy nodes", 100, 300, 300},
+		{"nearly idle nodes get the minimum rate", 1, 3, 20},
+	} {
+		p := linkedPeriod(metricsByNode{
+			"n1": {"tcp.client_segments": evenCounter(tt.n1)}, "n2": {"tcp.client_segments": evenCounter(tt.n2)},
+		}, nil)
+		p.readRequests()
+		assertAlike(t, tt.name, []float64{1e9 * p.requestRate, 1e9 * p.classRequestRate}, []float64{tt.want, tt.want})
+	}
+}
+
+func TestPerSecondAccountWeighsSecondsWithRequestsEqually(t *testing.T) {
+	o := &Observed{ops: []packedOp{
+		timedOp(history.Put, 0, 0, 1e6), timedOp(history.Put, 1e6, 1e6, 2e6), timedOp(history.Put, 2e9, 2e9, 2007e6),
+	}}
+	a := o.accountPerSecond(span{0, 3e9}, 1, "", average)
+	assertAlike(t, "per second", []float64{a.latency, a.serviceTime}, []float64{4e6, 4e6})
+	assertAlike(t, "per request", []float64{a.meanLatency, a.meanServiceTime}, []float64{3e6, 3e6})
+}
+
+func TestSlowCallsOfOneSecondAreNotHiddenByManyFastCalls(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		seconds   int64
+		ns, calls *series
+		want      meterReading
+	}{
+		{
+			"calls of 1 ms, 2 ms and 90 ms", 3, counterBySecond(100e6, 200e6, 900e6), counterBySecond(100, 100, 10),
+			meterReading{known: true, value: 31e6, wait: 31e6, threadTime: 0.4, utilization: 0.4},
+		},
+		{
+			"a second without calls has no latency", 3, counterBySecond(900e6, 600e6, 0), counterBySecond(30, 20, 0),
+			meterReading{known: true, value: 30e6, wait: 20e6, threadTime: 0.5, utilization: 0.6},
+		},
+		{
+			"zeros do not dilute the latency", 3, counterBySecond(900e6, 0, 0), counterBySecond(30, 0, 0),
+			meterReading{known: true, value: 30e6, wait: 10e6, threadTime: 0.3, utilization: 0.3},
+		},
+		{
+			"a second without samples is left out", 3, counterBySecond(100e6, 900e6), counterBySecond(100, 100),
+			meterReading{known: true, value: 9e6, wait: 5e6, threadTime: 0.5, utilization: 0.9},
+		},
+		{
+			"two seconds are summed", 2, counterBySecond(100e6, 900e6), counterBySecond(90, 10),
+			meterReading{known: true, value: 10e6, wait: 10e6, threadTime: 0.5, utilization: 0.5},
+		},
+	} {
+		o := &Observed{nodes: metricsByNode{"n1": {"device.fsync_ns": tt.ns, "device.fsync_count": tt.calls}}}
+		a := o.accountPerSecond(span{0, tt.seconds * 1e9}, 1, "n1", average)
+		assertAlike(t, tt.name, a.reading("n1", meterCalled(fsyncCallMeter)), tt.want)
+	}
+}
+
+func TestMetersWithFewSamplesAreNotSplitIntoSeconds(t *testing.T) {
+	firstSecond := run.Still{End: 1e9}
+	o := &Observed{
+		nodes: metricsByNode{"n1": {
+			"threads.in_fsync":  gaugeFrom(0.9e9, 40, 0, 4, 8),
+			"link.to_client_ns": {times: []int64{0.5e9, 1.5e9, 2.4e9}, values: []float64{1e6, 2e6, 9e6}},
+		}},
+		stalls: map[string][]run.StoodData{
+			"n1": {{Still: firstSecond, How: run.NodeUnreachable}, {Still: firstSecond, How: run.NodeStopped}},
+		},
+	}
+	whole := o.readAccount(span{0, 3e9}, 1, "n1")
+	split := o.accountPerSecond(span{0, 3e9}, 1, "n1", median)
+	for _, meter := range []string{fsyncCallMeter, linkDownMeter} {
+		assertAlike(t, meter, split.reading("n1", meterCalled(meter)), whole.reading("n1", meterCalled(meter)))
+	}
+	assertAlike(t, "the median second's RTT", split.reading("n1", meterCalled(clientRTTName)).wait, 2e6)
+	assertAlike(t, "the median second has no stop", split.reading("n1", meterCalled(stopMeter)),
+		meterReading{known: true, value: 1.0 / 3, threadTime: 1.0 / 3, utilization: 1.0 / 3})
+}
+
+func TestReadingThatAnEdgeInvalidatesIsTakenFromTheMiddleSecond(t *testing.T) {
+	o := &Observed{
+		nodes:  metricsByNode{"n1": {"tcp.peer_opened": counterBySecond(9, 2, 9)}},
+		stalls: downDuring("n1", span{0, 0.1e9}),
+	}
+	a := o.accountPerSecond(span{0, 3e9}, 1, "n1", median)
+	assertAlike(t, "reconnects", a.reading("n1", meterCalled(reconnectMeter)),
+		meterReading{known: true, sampled: true, value: 2, utilization: 0.5, wait: 5e6})
+}
+
+func TestChangingTheLeaderSwapsReadingsButNotCPUs(t *testing.T) {
+	original := func() *timeAccount { return allowCPUs(clusterAccount(10, leaderWait(fsyncCallMeter, 4)), 1, 2, 3) }
+	want := allowCPUs(clusterAccount(10, readingsAt{{"n2", fsyncCallMeter}: waitReading(4)}), 1, 2, 3)
+	want.leader = "n2"
+	want.nodes["n1"].role, want.nodes["n1"].requestShare = roleFollower, 0
+	want.nodes["n2"].role, want.nodes["n2"].requestShare = roleLeader, 1
+	want.beforeLeaderSwap = original()
+	a := original()
+	assertAlike(t, "another leader", a.withLeader("n2"), want)
+
+	if a.withLeader("n1") != a || a.withLeader("n9") != a {
+		t.Error("the same leader or an unknown node changed the account")
+	}
+	a.leader = ""
+	if a.withLeader("n2") != a {
+		t.Error("an account without a leader was changed")
+	}
+}

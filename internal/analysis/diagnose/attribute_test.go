@@ -1,0 +1,124 @@
+package diagnose
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+// workTotals returns the totals of one request that spends ms milliseconds in each of five kinds of work.
+func workTotals(ms float64) requestTotals {
+	g := servedGroup(clientEnd, 1, parsePart(ms, "cpu"), parsePart(ms, "disk"), parsePart(ms, "peer"),
+		parsePart(ms, "unsent"), parsePart(ms, "blocked"))
+	return sumRequests([]run.Served{g}, anyRequest)
+}
+
+func TestWaitIsAttributedToTheEndOfItsChain(t *testing.T) {
+	for wait, want := range map[string]run.State{
+		"cpu":                            run.OnCPU,
+		"disk/sync":                      run.InDisk,
+		"peer":                           run.OnDependent,
+		"unsent/nagle":                   run.OnLink,
+		"runnable":                       run.Runnable,
+		"runnable/throttled":             run.Throttled,
+		"unread runnable/throttled":      run.Throttled,
+		"blocked/memory":                 run.OnMemory,
+		"blocked/stopped":                run.NotRunning,
+		"blocked/client":                 run.Unexplained,
+		"blocked/request":                run.OnLocks,
+		"blocked in=lock":                run.OnLocks,
+		"blocked/thread in=futex":        run.OnLocks,
+		"blocked/thread in=epoll":        run.Asleep,
+		"blocked/timer in=futex":         run.Asleep,
+		"blocked/request blocked/memory": run.OnMemory,
+		"unattributed":                   run.Unexplained,
+	} {
+		assertAlike(t, wait, rootState(parseWait(wait)), want)
+	}
+}
+
+func TestQueueIsBlamedOnlyIfTheWorkAheadDidNotSlowDown(t *testing.T) {
+	steady := server{before: workTotals(2), now: workTotals(3), requestRateRatio: 1} // 1.5 times is not yet slower
+	slowed := server{before: workTotals(2), now: workTotals(4), requestRateRatio: 1}
+	minor := steady // each kind of work was only 15 % of a request
+	minor.before.ns = 20e6
+	minor.before.parts = workTotals(3).parts
+	withLoad := func(s server, ratio float64) server {
+		s.requestRateRatio = ratio
+		return s
+	}
+	for _, tt := range []struct {
+		name   string
+		server server
+		wait   string
+		want   run.State
+	}{
+		{"four times the load", withLoad(steady, 4), "unread cpu", run.Queued},
+		{"four times the load, queued in the program", withLoad(steady, 4), "queued cpu", run.Queued},
+		{"only three times the load", withLoad(steady, 3), "unread cpu", run.OnCPU},
+		{"more load and slower work", withLoad(slowed, 4), "unread cpu", run.OnCPU},
+		{"more load on the disk", withLoad(steady, 4), "unread disk", run.InDisk},
+		{"a request's own CPU time", withLoad(steady, 4), "cpu", run.OnCPU},
+		{"workers call a steady peer", steady, "unread peer", run.Queued},
+		{"workers sleep as long as before", steady, "unread blocked/timer", run.Queued},
+		{"workers call a slower peer", slowed, "unread peer", run.OnDependent},
+		{"the calls were a minor part", minor, "unread peer", run.OnDependent},
+		{"no baseline", server{now: workTotals(3)}, "unread peer", run.OnDependent},
+		{"the request was already read", steady, "queued peer", run.OnDependent},
+		{"the worker waits for another client", server{}, "unread blocked/client", run.Queued},
+		{"the same after the request was read", server{}, "queued blocked/client", run.Unexplained},
+		{"not accepted for an unknown reason", server{}, "unread/accept", run.Queued},
+		{"not read for an unknown reason", server{}, "unread", run.Unexplained},
+		{"not accepted by an idle event loop", server{}, "unread/accept blocked/timer in=epoll", run.Queued},
+		{"not accepted by a sleeping thread", server{}, "unread/accept blocked/timer in=sleep", run.Asleep},
+		{"not accepted during a call", server{}, "unread/accept peer in=epoll", run.OnDependent},
+	} {
+		assertAlike(t, tt.name, tt.server.stateOf(parseWait(tt.wait)), tt.want)
+	}
+}
+
+func TestBlockedThreadIsBlamedOnTheLockUnlessItsHolderIsDelayed(t *testing.T) {
+	noBaseline := server{now: workTotals(4)}
+	slowed := server{before: workTotals(2), now: workTotals(4)}
+	collecting := server{gcHeavy: true}
+	for _, tt := range []struct {
+		server server
+		wait   string
+		want   run.State
+	}{
+		{noBaseline, "blocked/timer", run.Asleep},
+		{noBaseline, "blocked/request runnable", run.Runnable},
+		{noBaseline, "blocked/request runnable/throttled", run.Throttled},
+		{noBaseline, "blocked/request blocked/memory", run.OnMemory},
+		{noBaseline, "blocked/request blocked/stopped", run.NotRunning},
+		{noBaseline, "blocked/thread cpu in=child", run.OnCPU},
+		{noBaseline, "blocked/thread cpu in=pipe", run.OnCPU},
+		{noBaseline, "blocked/child cpu", run.OnCPU},
+		{slowed, "blocked/thread cpu in=futex", run.OnLocks},
+
+		{noBaseline, "blocked/request cpu in=futex by=python3", run.OnCPU},
+		{noBaseline, "blocked/request cpu in=lock by=python3", run.OnLocks},
+		{noBaseline, "blocked/request disk in=futex by=python3", run.OnLocks},
+
+		{noBaseline, "blocked/request disk", run.OnLocks},
+		{noBaseline, "blocked/request disk/sync", run.InDisk},
+		{noBaseline, "blocked/thread disk", run.InDisk},
+		{slowed, "blocked/request disk", run.InDisk},
+
+		{noBaseline, "blocked/request peer", run.OnLocks},
+		{noBaseline, "blocked/request peer/relayed", run.OnDependent},
+		{noBaseline, "blocked/thread peer", run.OnDependent},
+		{slowed, "blocked/request peer", run.OnDependent},
+
+		{noBaseline, "blocked/request unsent", run.OnLocks},
+		{slowed, "blocked/request unsent", run.OnLink},
+
+		{noBaseline, "blocked/thread cpu by=ZDriver", run.InGC},
+		{collecting, "blocked/thread cpu in=futex", run.InGC},
+		{collecting, "blocked/thread runnable in=futex", run.InGC},
+		{collecting, "blocked/thread disk in=futex", run.InDisk},
+		{collecting, "blocked/thread cpu in=lock", run.OnLocks},
+	} {
+		assertAlike(t, tt.wait, tt.server.stateOf(parseWait(tt.wait)), tt.want)
+	}
+}

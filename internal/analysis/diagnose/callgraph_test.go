@@ -1,0 +1,71 @@
+package diagnose
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+// webAndDatabase returns one second in which each of 10 requests to web makes one call to db. A call takes diskMS
+// milliseconds on the database's disk and linkMS on the link. The clients are 1 ms away.
+func webAndDatabase(diskMS, linkMS float64) *clusterTraffic {
+	t := oneSecondOf(servedAt{
+		"web": {servedGroup(clientEnd, 10, parsePart(1, "cpu"), parsePart(diskMS+linkMS, "peer peer=db"))},
+		"db":  {servedGroup("web", 10, parsePart(diskMS, "disk"))},
+	})
+	t.nodes["web"].calls = map[run.Endpoint]run.Calls{
+		endpoint("db"): {Count: 10, NS: int64((diskMS + linkMS) * 10e6), Joined: 10, Network: int64(linkMS * 10e6)},
+	}
+	t.links = statsByLink{{clientEnd, "web"}: {baseRTT: 1e6}}
+	return t
+}
+
+func TestCallGraphShowsWhatEachNodeAndLinkAdded(t *testing.T) {
+	assertAlike(t, "with a baseline", analysisOf(webAndDatabase(1, 1), webAndDatabase(12, 4)).callGraph(isFromClient),
+		&run.CallGraph{
+			End: 1e9,
+			Nodes: []run.CallNode{
+				{Name: clientEnd},
+				{Name: "web", Depth: 1, Observed: true, Latency: 17e6, Before: 3e6},
+				{Name: "db", Depth: 2, Observed: true, Latency: 12e6, Before: 1e6, Added: 11e6, State: run.InDisk},
+			},
+			Edges: []run.CallEdge{
+				{From: clientEnd, To: "web", PerS: 10, Latency: 18e6, Before: 4e6},
+				{From: "web", To: "db", PerS: 10, Latency: 16e6, Before: 2e6, Added: 3e6},
+			},
+		})
+	assertAlike(t, "without a baseline", analysisOf(nil, webAndDatabase(12, 4)).callGraph(isFromClient),
+		&run.CallGraph{
+			End: 1e9, NoBaseline: true,
+			Nodes: []run.CallNode{
+				{Name: clientEnd},
+				{Name: "web", Depth: 1, Observed: true, Latency: 17e6, Added: 1e6, State: run.OnCPU},
+				{Name: "db", Depth: 2, Observed: true, Latency: 12e6, Added: 12e6, State: run.InDisk},
+			},
+			Edges: []run.CallEdge{
+				{From: clientEnd, To: "web", PerS: 10, Latency: 18e6, Added: 1e6},
+				{From: "web", To: "db", PerS: 10, Latency: 16e6, Added: 4e6},
+			},
+		})
+}
+
+func TestCallGraphListsPeersThatRequestsWaitedForFirst(t *testing.T) {
+	traffic := oneSecondOf(servedAt{"web": {servedGroup(clientEnd, 1,
+		parsePart(1, "peer peer=a:1"), parsePart(2, "peer peer=z:1"),
+		parsePart(4, "peer"),            // the peer is unknown
+		parsePart(8, "unsent peer=x:1"), // not a call
+	)}})
+	traffic.nodes["web"].calls = map[run.Endpoint]run.Calls{endpoint("b:1"): {Count: 2, NS: 6e6}}
+	g := analysisOf(nil, traffic).callGraph(isFromClient)
+	assertAlike(t, "edges", g.Edges, []run.CallEdge{
+		{From: clientEnd, To: "web", PerS: 1, Latency: 15e6},
+		{From: "web", To: "z:1"},
+		{From: "web", To: "a:1"},
+		{From: "web", To: "b:1", PerS: 2, Latency: 3e6},
+	})
+	assertAlike(t, "peers", g.Nodes[2:], []run.CallNode{
+		{Name: "z:1", Depth: 2, Added: 2e6, State: run.OnDependent},
+		{Name: "a:1", Depth: 2, Added: 1e6, State: run.OnDependent},
+		{Name: "b:1", Depth: 2},
+	})
+}

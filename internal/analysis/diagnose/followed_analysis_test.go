@@ -1,0 +1,392 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestSpanLosesItsEdgesFromSixScanWindowsOn(t *testing.T) {
+	assertAlike(t, "3 s", span{0, 3e9}.withoutEdges(), span{0.5e9, 2.5e9})
+	assertAlike(t, "less", span{1, 3e9}.withoutEdges(), span{1, 3e9})
+}
+
+func TestResourceWaitsExcludeSleeps(t *testing.T) {
+	for wait, want := range map[string]bool{
+		"unread": true, "disk": true, "peer": true, "blocked in=lock": true, "blocked in=futex": false, "queued": false,
+	} {
+		assertAlike(t, wait, isResourceWait(parseWait(wait)), want)
+	}
+}
+
+func TestOpsInFlightCountInTheSpanInWhichTheyWereSent(t *testing.T) {
+	o := &Observed{maxLatency: 1e9, ops: []packedOp{
+		timedOp(history.Put, 0.9e9, 0.9e9, 1.4e9), // sent before the span
+		timedOp(history.Put, 1e9, 1e9, 1.25e9),
+		timedOp(history.Put, 1.9e9, 2.2e9, 2.5e9), // due in the span, but sent after it
+	}}
+	assertAlike(t, "operations", o.meanOpsInFlight(span{1e9, 2e9}), 0.25)
+
+	// A packed operation keeps only an approximate time of its call, so the span ends at that time.
+	o.ops = []packedOp{timedOp(history.Put, 0, 204e6, 510e6)}
+	sent := 510e6 - int64(o.ops[0].serviceTime())
+	assertAlike(t, "sent at the end", o.meanOpsInFlight(span{0, sent}), 0)
+}
+
+// flowOf returns the clients' requests to n1: count in each sample, each with ms milliseconds in one wait.
+func flowOf(count int64, ms float64, wait string) requestFlow {
+	return requestFlow{caller: clientEnd, node: "n1", count: count, parts: []run.RequestPart{parsePart(ms, wait)}}
+}
+
+func streamOf(caller string, count int64) requestFlow {
+	return requestFlow{caller: caller, node: "n1", count: count, stream: true}
+}
+
+func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
+	baseline, slowdown := span{0, 2e9}, span{2e9, 4e9}
+	// Each period has 32 operations, and 32 requests in 8 samples. The baseline's requests take 1 ms.
+	during := func(flows ...requestFlow) []run.RequestSample { return requestSamplesOf(slowdown, flows...) }
+	work := flowOf(4, 4, "disk")
+	poll := flowOf(1, 5, "blocked/message")
+	hanging := during(work)
+	hanging[0].Open = []run.Served{clientGroup(8, 1000, "disk")}
+	first := func(samples int) []run.RequestSample { return during(flowOf(1, 4, "disk"))[:3*samples] } // 3 nodes
+	for _, tt := range []struct {
+		name       string
+		noBaseline bool
+		requests   []run.RequestSample
+		opLatency  int64 // 0 if there is no history; the baseline's operations take 2 ms
+		wantReason string
+		want       [3]float64 // latency at the nodes, at the clients, and at the clients in the baseline
+	}{
+		{name: "nothing was traced", wantReason: reasonNotTraced},
+		{
+			name: "clients wait longer than nodes", requests: during(work), opLatency: 6e6,
+			want: [3]float64{4e6, 6e6, 2e6},
+		},
+		{name: "no history", requests: during(work), want: [3]float64{4e6, 4e6, 1e6}},
+		{name: "no baseline", noBaseline: true, requests: during(work), want: [3]float64{4e6, 4e6, 0}},
+		{name: "usual long polls", requests: during(work, poll), want: [3]float64{4e6, 4e6, 1e6}},
+		{
+			name: "polls without a baseline", noBaseline: true, requests: during(work, poll),
+			want: [3]float64{4e6, 4e6, 0},
+		},
+		{
+			name: "requests take far longer than operations", requests: during(work), opLatency: 1e6,
+			wantReason: reasonMismatch,
+		},
+		{
+			name: "requests take as long as is plausible", requests: during(flowOf(4, 3.25, "disk")), opLatency: 1e6,
+			want: [3]float64{3.25e6, 3.25e6, 2e6},
+		},
+		{
+			name: "more messages than requests", requests: during(work, streamOf(clientEnd, 5)),
+			wantReason: reasonMultiplexed,
+		},
+		{name: "as many messages", requests: during(work, streamOf(clientEnd, 4)), want: [3]float64{4e6, 4e6, 1e6}},
+		{name: "two requests", requests: first(2), wantReason: reasonFewRequests},
+		{name: "three requests", requests: first(3), want: [3]float64{4e6, 4e6, 1e6}},
+		{
+			name: "hanging requests explain what finished ones do not", requests: hanging, opLatency: 300e6,
+			want: [3]float64{(32*4e6 + 8*1000e6) / 40, 32 * 300e6 / 40, 2e6},
+		},
+		{name: "finished requests explain half", requests: hanging, opLatency: 8e6, want: [3]float64{4e6, 8e6, 2e6}},
+		{
+			name: "without a baseline they may be long polls", noBaseline: true, requests: hanging, opLatency: 300e6,
+			want: [3]float64{4e6, 300e6, 0},
+		},
+	} {
+		o := &Observed{requests: slices.Concat(requestSamplesOf(baseline, flowOf(4, 1, "disk"), poll), tt.requests)}
+		for at := int64(0); at < slowdown.to && tt.opLatency > 0; at += 62.5e6 {
+			latency := tt.opLatency
+			if at < baseline.to {
+				latency = 2e6
+			}
+			o.ops = append(o.ops, timedOp(history.Put, at, at, at+latency))
+		}
+		f := findingBetween(clusterAccount(1, nil), clusterAccount(1, nil))
+		f.baselineSpan = baseline
+		if tt.noBaseline {
+			f.before = nil
+		}
+		r, reason := o.analyzeRequests(f)
+		var got [3]float64
+		if r != nil {
+			got = [3]float64{r.now.latency, r.latency[0], r.latency[1]}
+		}
+		assertAlike(t, tt.name, got, tt.want)
+		assertAlike(t, tt.name+": reason", reason, cmp.Or(tt.wantReason, reasonMetricsExplainMore))
+	}
+}
+
+func TestRequestAnalysisIncludesLinksAndCodecs(t *testing.T) {
+	f := findingBetween(nil, clusterAccount(1, readingsAt{{"n1", codecStackMeter}: {known: true, threadTime: 0.5}}))
+	o := &Observed{
+		requests: requestSamplesOf(f.span, flowOf(4, 4, "cpu")),
+		nodes:    metricsByNode{"n1": {"link.to_client_ns": gaugeFrom(3e9, 1e6)}},
+	}
+	r, _ := o.analyzeRequests(f)
+	assertAlike(t, "costs", timesOfWalk(r.now),
+		timeBySite{{run.InCodec, "n1", ""}: 4e6, {run.OnLink, "n1", clientEnd}: 1e6})
+}
+
+// costAt returns a cost that consists of one wait of ns, and that the baseline did not have.
+func costAt(state run.State, node, peer string, ns float64) siteCost {
+	return siteCost{costSite: costSite{state, node, peer}, ns: ns, waits: []measuredWait{{ns: ns}}}
+}
+
+// inferredCost returns c with the given part of its time marked as a guess.
+func inferredCost(c siteCost, share float64) siteCost {
+	c.inferredNS = share * c.ns
+	return c
+}
+
+// tenMillisecondsAdded returns an analysis in which the latency rose from 1 ms to 11 ms.
+func tenMillisecondsAdded(costs ...siteCost) *requestAnalysis {
+	return &requestAnalysis{latency: [2]float64{11e6, 1e6}, costs: costs}
+}
+
+func TestAddedLatencyIsAtLeastTheSumOfTheRisenCosts(t *testing.T) {
+	fallen := siteCost{baselineNS: 5e6}
+	assertAlike(t, "costs explain a part", tenMillisecondsAdded(siteCost{ns: 4e6}).addedLatency(), 10e6)
+	assertAlike(t, "another cost fell", tenMillisecondsAdded(siteCost{ns: 15e6}, fallen).addedLatency(), 15e6)
+}
+
+func TestMainCostsExplainAQuarterOfTheAddedLatency(t *testing.T) {
+	disk := func(node string, ns float64) siteCost { return costAt(run.InDisk, node, "", ns) }
+	runnable := func(node string, ns float64) siteCost { return costAt(run.Runnable, node, "", ns) }
+	link := func(peer string, ns float64) siteCost { return costAt(run.OnLink, "n1", peer, ns) }
+	lock := costAt(run.OnLocks, "n1", "", 2e6)
+	unchangedCPU := costAt(run.OnCPU, "n1", "", 1e6)
+	unchangedCPU.baselineNS = 1e6
+	type costs = []siteCost
+	for _, tt := range []struct {
+		name      string
+		all, want costs
+	}{
+		{"a quarter", costs{disk("n1", 2.5e6), lock}, costs{disk("n1", 2.5e6)}},
+		{"unexplained time", costs{costAt(run.Unexplained, "n1", "", 10e6)}, nil},
+		{"an unchanged cost is not merged", costs{runnable("n1", 5e6), unchangedCPU}, costs{runnable("n1", 5e6)}},
+		{"two nodes", costs{disk("n1", 5e6), disk("n2", 4e6)}, costs{disk("n1", 5e6), disk("n2", 4e6)}},
+		{"two peers", costs{link("n2", 5e6), link("n3", 4e6)}, costs{link("n2", 5e6), link("n3", 4e6)}},
+		{
+			"small costs on many nodes add up to half",
+			costs{disk("n1", 1.875e6), disk("n2", 1.875e6), disk("n3", 1.25e6)},
+			costs{disk("n1", 1.875e6)},
+		},
+		{"they add up only with another state", costs{disk("n1", 2e6), disk("n2", 2e6), lock}, nil},
+		{"run queues do not add up", costs{runnable("n1", 2e6), runnable("n2", 2e6), runnable("n3", 2e6)}, nil},
+	} {
+		assertAlike(t, tt.name, tenMillisecondsAdded(tt.all...).mainCosts(), tt.want)
+	}
+}
+
+func TestMainCostsMergeTheStatesOfOneCause(t *testing.T) {
+	disk := costAt(run.InDisk, "n1", "", 4e6)
+	cpu := siteCost{costSite: costSite{run.OnCPU, "n1", ""}, ns: 4e6, baselineNS: 1e6, inferredNS: 1e6}
+	runnable := costAt(run.Runnable, "n1", "", 2.5e6)
+	runnable.baselineNS, runnable.inferredNS = 0.5e6, 2e6
+	merged := siteCost{costSite: cpu.costSite, ns: 6.5e6, baselineNS: 1.5e6, inferredNS: 3e6, waits: runnable.waits}
+	assertAlike(t, "costs", tenMillisecondsAdded(disk, cpu, runnable).mainCosts(), []siteCost{merged, disk})
+	assertAlike(t, "the only cause", tenMillisecondsAdded(cpu, runnable).mainCosts(), []siteCost{merged})
+}
+
+func TestMainCostsNeedARiseOfFifteenPercent(t *testing.T) {
+	for latency, want := range map[float64]int{1.14: 0, 1.15: 1} {
+		r := &requestAnalysis{latency: [2]float64{latency, 1}, costs: []siteCost{costAt(run.InDisk, "n1", "", 1)}}
+		if got := len(r.mainCosts()); got != want {
+			t.Errorf("%v times the latency: got %d costs, want %d", latency, got, want)
+		}
+	}
+}
+
+// tracedSlowdown returns a slowdown from 1 ms to 11 ms with the given readings and one traced cost.
+func tracedSlowdown(readings readingsAt, lead siteCost) *finding {
+	f := findingBetween(clusterAccount(1e6, nil), clusterAccount(11e6, readings))
+	f.requests = tenMillisecondsAdded(lead)
+	return f
+}
+
+func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
+	at := func(state run.State, node string) siteCost { return costAt(state, node, "", 10e6) }
+	meter := func(name string) readingsAt { return leaderWait(name, 8e6) }
+	busy := func(name string) readingsAt { return readingsAt{{"n1", name}: busyReading(8e6, 0.9)} }
+	asleep, cpu, disk := at(run.Asleep, "n1"), at(run.OnCPU, "n1"), at(run.InDisk, "n1")
+	callToDB := costAt(run.OnDependent, "n1", "db", 10e6)
+	guessed := inferredCost(asleep, 0.75)
+	lockHeldForClient := at(run.OnLocks, "n1")
+	lockHeldForClient.waits[0].BehindWhy = run.WhyClient
+	allDisks := readingsAt{
+		{"n1", fsyncCallMeter}: waitReading(8e6),
+		{"n2", fsyncCallMeter}: waitReading(8e6),
+		{"n3", fsyncCallMeter}: waitReading(8e6),
+	}
+	const requests, metrics = true, false
+	// The metrics are those of n1.
+	for _, tt := range []struct {
+		name     string
+		readings readingsAt
+		lead     siteCost
+		want     bool
+	}{
+		{"no metric shows a wait", nil, asleep, requests},
+		{"no main cost", nil, costAt(run.Asleep, "n1", "", 1e6), metrics},
+		{"a flood loads the host", busy(floodMeter), asleep, metrics},
+		{"the node exited", meter(exitMeter), asleep, metrics},
+		{"another node exited", meter(exitMeter), at(run.Asleep, "n2"), requests},
+
+		{"reclaim and another node's disk", busy(reclaimMeter), at(run.InDisk, "n2"), metrics},
+		{"reclaim and a sleep on another node", busy(reclaimMeter), at(run.Asleep, "n2"), requests},
+		{"reclaim and a sleep on the node", busy(reclaimMeter), asleep, metrics},
+		{"page faults without reclaim", meter(reclaimMeter), asleep, requests},
+
+		{"GC looks like CPU time", meter(gcPauseMeter), cpu, metrics},
+		{"a codec looks like CPU time", meter(codecStackMeter), cpu, metrics},
+		{"GC on another node", meter(gcPauseMeter), at(run.OnCPU, "n2"), requests},
+		{"GC explains a quarter", leaderWait(gcPauseMeter, 2.5e6), cpu, metrics},
+		{"GC explains less", leaderWait(gcPauseMeter, 2e6), cpu, requests},
+		{"GC does not look like a disk", meter(gcPauseMeter), disk, requests},
+		{"a codec does not look like a link", meter(codecStackMeter), at(run.OnLink, "n1"), requests},
+
+		{"the node was stopped", meter(stopMeter), asleep, metrics},
+		{"the other end of the link was stopped", meter(stopMeter), costAt(run.OnLink, "n2", "n1", 10e6), metrics},
+		{"another node was stopped", meter(stopMeter), at(run.Asleep, "n2"), requests},
+
+		{
+			"the untraced peer has a slow disk", meter(fsyncCallMeter), costAt(run.OnDependent, "n2", "n1", 10e6),
+			metrics,
+		},
+		{"its caller has a slow disk", meter(fsyncCallMeter), callToDB, requests},
+		{"the caller's link explains half", leaderWait(peerRTTMeter, 5e6), callToDB, metrics},
+		{"the caller's link explains less", leaderWait(peerRTTMeter, 4e6), callToDB, requests},
+
+		{"both show the same disk", meter(fsyncCallMeter), inferredCost(disk, 1), requests},
+		{"they show different disks", meter(fsyncCallMeter), inferredCost(at(run.InDisk, "n2"), 1), metrics},
+
+		{"a quota looks like CPU time", meter(quotaMeter), cpu, metrics},
+		{"a quota on another node", meter(quotaMeter), at(run.OnCPU, "n2"), requests},
+		{"a quota does not look like a sleep", meter(quotaMeter), asleep, requests},
+		{"a link does not look like CPU time", meter(peerRTTMeter), cpu, requests},
+		{"a disk does not look like CPU time", meter(fsyncCallMeter), cpu, requests},
+
+		{"the traced state is mostly a guess", meter(fsyncCallMeter), guessed, metrics},
+		{"half of it is a guess", meter(fsyncCallMeter), inferredCost(asleep, 0.5), requests},
+		{"requests explain half", meter(fsyncCallMeter), costAt(run.Asleep, "n1", "", 5e6), requests},
+		{"requests explain less", meter(fsyncCallMeter), costAt(run.Asleep, "n1", "", 4e6), metrics},
+		{"a slow link makes clients hold locks longer", meter(peerRTTMeter), lockHeldForClient, metrics},
+		{"a slow disk does not", meter(fsyncCallMeter), lockHeldForClient, requests},
+		{"a guess against possible noise", allDisks, guessed, requests},
+		{"a guess against a possible side effect", meter(lockThreadMeter), guessed, requests},
+		{"a guess against a slow cache", meter(cacheCallMeter), guessed, metrics},
+	} {
+		assertAlike(t, tt.name, tracedSlowdown(tt.readings, tt.lead).usesTracedRequests(), tt.want)
+	}
+}
+
+func TestTracedRequestsYieldToTheStoresOwnTimingAndToOutages(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		change func(*finding)
+	}{
+		{"the store has trace records", func(f *finding) { f.now.stages = &stageAccount{} }},
+		{"the store times itself", func(f *finding) { f.targetIsInstrumented = true }},
+		{"requests fail while another node is down", func(f *finding) { f.failing = true }},
+	} {
+		f := tracedSlowdown(leaderWait(exitMeter, 8e6), costAt(run.Asleep, "n2", "", 10e6))
+		tt.change(f)
+		assertAlike(t, tt.name, f.usesTracedRequests(), false)
+	}
+}
+
+func TestRequestsProveASlowdownOnlyIfNoiseCannotExplainIt(t *testing.T) {
+	sleep := func(ns float64) siteCost { return costAt(run.Asleep, "n1", "", ns) }
+	disk := func(before, now float64) siteCost {
+		return siteCost{costSite: costSite{run.InDisk, "n1", ""}, ns: now, baselineNS: before}
+	}
+	for _, tt := range []struct {
+		name                  string
+		lead                  siteCost
+		added, ratio, seconds float64 // the requests' added latency, and the factor by which the clients' rose
+		want                  bool
+	}{
+		{"a long sleep", sleep(10e6), 10e6, 11, 2, true},
+		{"for only 1.5 s", sleep(10e6), 10e6, 11, 1.5, false},
+		{"clients are 30 % slower", sleep(10e6), 10e6, 1.3, 2, true},
+		{"clients are 25 % slower", sleep(10e6), 10e6, 1.25, 2, false},
+		{"it explains half", sleep(5e6), 10e6, 11, 2, true},
+		{"it explains less", sleep(4e6), 10e6, 11, 2, false},
+		{"it explains too little to be a main cost", sleep(1e6), 10e6, 11, 2, false},
+		{"a sleep of 2 ms", sleep(2e6), 2e6, 11, 2, true},
+		{"a sleep of 0.5 ms", sleep(0.5e6), 0.5e6, 11, 2, false},
+		{"the same for longer than noise lasts", sleep(0.5e6), 0.5e6, 11, 3, true},
+		{"a still shorter sleep", sleep(0.4e6), 0.4e6, 11, 3, false},
+		{"half of the sleep is a guess", inferredCost(sleep(10e6), 0.5), 10e6, 11, 2, true},
+		{"most of it is a guess", inferredCost(sleep(10e6), 0.75), 10e6, 11, 2, false},
+		{"the run queue", costAt(run.Runnable, "n1", "", 10e6), 10e6, 11, 3, false},
+		{"a disk", disk(2e6, 12e6), 10e6, 11, 3, true},
+		{"a disk for as long as noise lasts", disk(2e6, 12e6), 10e6, 11, 2.5, false},
+		{"a disk that is only four times slower", disk(3e6, 12e6), 10e6, 11, 3, false},
+		{"a disk that only doubles the latency", disk(2e6, 12e6), 10e6, 2, 3, false},
+	} {
+		f := tracedSlowdown(nil, tt.lead)
+		f.requests.latency[0] = 1e6 + tt.added
+		f.now.latency = 1e6 * tt.ratio
+		f.span = span{0, int64(tt.seconds * 1e9)}
+		assertAlike(t, tt.name, f.requestsProveSlowdown(), tt.want)
+	}
+	f := tracedSlowdown(nil, sleep(10e6))
+	f.before = nil
+	assertAlike(t, "no baseline", f.requestsProveSlowdown(), false)
+}
+
+func TestCauseIsRuledOutOnlyIfRequestsSpentLittleTimeInIt(t *testing.T) {
+	const network, disk = run.CulpritNetwork, run.CulpritDisk
+	sleep := func(ns float64) siteCost { return costAt(run.Asleep, "n1", "", ns) }
+	for _, tt := range []struct {
+		name     string
+		requests *requestAnalysis
+		suspects []run.Suspect
+		want     []string
+	}{
+		{"nothing was traced", nil, nil, []string{disk}},
+		{"a sleep explains everything", tenMillisecondsAdded(sleep(10e6)), nil, []string{network, disk}},
+		{"the disk is a suspect", tenMillisecondsAdded(sleep(10e6)), []run.Suspect{{Culprit: disk}}, []string{network}},
+		{
+			"the disk has 5 %", tenMillisecondsAdded(sleep(9e6), costAt(run.InDisk, "n1", "", 0.5e6)), nil,
+			[]string{network},
+		},
+		{"only 90 % is attributed", tenMillisecondsAdded(sleep(9e6)), nil, []string{disk}},
+		{"half is a guess", tenMillisecondsAdded(inferredCost(sleep(10e6), 0.5)), nil, []string{disk}},
+		{"the time is unexplained", tenMillisecondsAdded(costAt(run.Unexplained, "n1", "", 10e6)), nil, []string{disk}},
+	} {
+		var got []string
+		for _, x := range tt.requests.filterRuledOut([]run.RuledOut{{Culprit: network}, {Culprit: disk}}, tt.suspects) {
+			got = append(got, x.Culprit)
+		}
+		assertAlike(t, tt.name, got, tt.want)
+	}
+}
+
+func TestTracedBreakdownReplacesTheEstimateInEachAccount(t *testing.T) {
+	r := analysisOf(oneSecondOf(servedAt{"n1": {clientGroup(4, 1, "cpu")}}),
+		oneSecondOf(servedAt{"n1": {clientGroup(3, 1, "disk"), clientGroup(1, 9, "disk")}}))
+	r.latency[0] = 4e6
+	got := []run.Account{{Source: run.FromKernel, Of: "writes"}, {}}
+	r.fillAccounts(got, isFromClient)
+	assertAlike(t, "accounts", got, []run.Account{
+		{
+			Source: run.FromSockets, Of: "round trips", Latency: 4e6,
+			Parts: []run.Part{
+				{State: run.InDisk, Node: "n1", NS: 3e6, Share: 0.75}, {State: run.Unexplained, NS: 1e6, Share: 0.25},
+			},
+			SlowParts: []run.Part{{State: run.InDisk, Node: "n1", NS: 9e6, Share: 1}}, SlowFrom: 4e6, SlowShare: 0.25,
+		},
+		{
+			Source: run.FromSockets, Of: "round trips", Latency: 1e6,
+			Parts: []run.Part{{State: run.OnCPU, Node: "n1", NS: 1e6, Share: 1}},
+		},
+	})
+}

@@ -1,0 +1,186 @@
+package diagnose
+
+// This file holds builders for small inputs whose results can be worked out by hand.
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// assertAlike compares all fields of two values. It ignores rounding errors, and treats nil and empty as equal.
+func assertAlike[T any](t *testing.T, name string, got, want T) {
+	t.Helper()
+	options := cmp.Options{cmp.Exporter(exportAnyType), cmpopts.EquateEmpty(), cmpopts.EquateApprox(1e-9, 1e-15)}
+	if diff := cmp.Diff(want, got, options); diff != "" {
+		t.Errorf("%s (-want +got):\n%s", name, diff)
+	}
+}
+
+func exportAnyType(reflect.Type) bool { return true }
+
+// Names of entries in stateMeters.
+const (
+	exitMeter       = "process down"
+	stopMeter       = "stopped or frozen"
+	quotaMeter      = "CPU throttled"
+	reclaimMeter    = "memory pressure"
+	runQueueMeter   = "run-queue wait behind other processes"
+	gcPauseMeter    = "GC pause time"
+	fsyncCallMeter  = "fsync latency"
+	fileIOMeter     = "threads blocked in file I/O"
+	fileWriteMeter  = "time in file writes" // needs a baseline
+	codecStackMeter = "CPU time in codec functions"
+	cacheCallMeter  = "cache write latency" // may be a side effect
+	lockTimeMeter   = "state lock wait and hold time per batch"
+	lockThreadMeter = "threads blocked on locks" // may be a side effect
+	peerRTTMeter    = "round-trip time to its peers"
+	resendMeter     = "retransmitted segments" // needs a baseline, and may be a side effect
+	reconnectMeter  = "new connections to its peers"
+	floodMeter      = "traffic of other processes on its links" // loads the host
+	linkDownMeter   = "unreachable"
+	cpuTimeMeter    = "CPU time per request"
+)
+
+func meterCalled(name string) int {
+	return slices.IndexFunc(stateMeters, func(m stateMeter) bool { return m.name == name })
+}
+
+// readingsAt holds readings by node and name of the meter.
+type readingsAt map[[2]string]meterReading
+
+// waitReading returns a reading of a wait of ns.
+func waitReading(ns float64) meterReading { return busyReading(ns, 0) }
+
+func busyReading(ns, utilization float64) meterReading {
+	return meterReading{known: true, value: ns, wait: ns, utilization: utilization}
+}
+
+// leaderWait returns the readings of a cluster in which only one meter, on n1, shows a wait.
+func leaderWait(meter string, ns float64) readingsAt {
+	return readingsAt{{"n1", meter}: waitReading(ns)}
+}
+
+// clusterAccount returns an account of writes from 2 s to 4 s that did not queue in the client. n1 is the leader and
+// gets all requests. n2 and n3 are followers.
+func clusterAccount(latency float64, readings readingsAt) *timeAccount {
+	a := &timeAccount{
+		period: period{
+			span: span{2e9, 4e9}, leader: "n1", requestClass: 1, latency: latency, serviceTime: latency,
+		},
+		meanLatency: latency, meanServiceTime: latency,
+		nodeNames: []string{"n1", "n2", "n3"}, nodes: map[string]*nodeAccount{},
+	}
+	for _, name := range a.nodeNames {
+		a.nodes[name] = &nodeAccount{role: roleFollower, readings: make([]meterReading, len(stateMeters))}
+	}
+	a.nodes["n1"].role = roleLeader
+	a.nodes["n1"].requestShare = 1
+	for at, r := range readings {
+		a.nodes[at[0]].readings[meterCalled(at[1])] = r
+	}
+	return a
+}
+
+// findingBetween returns the finding for the period of now. before may be nil.
+func findingBetween(before, now *timeAccount) *finding {
+	return &finding{slowdownCandidate: &slowdownCandidate{span: now.span}, before: before, now: now}
+}
+
+// gaugeFrom returns a series with one value every 100 ms.
+func gaugeFrom(start int64, values ...float64) *series {
+	s := &series{}
+	for i, v := range values {
+		s.add(start+int64(i)*100e6, v)
+	}
+	return s
+}
+
+// counterBySecond returns a counter that starts at time 0 and grows by the given amounts, one in each second.
+func counterBySecond(growth ...float64) *series {
+	s := &series{isCounter: true}
+	for i := range len(growth) + 1 {
+		s.add(int64(i)*1e9, sumOf(growth[:i]))
+	}
+	return s
+}
+
+// evenCounter returns a counter that grows at a fixed rate from 0 s to 10 s.
+func evenCounter(perSecond float64) *series {
+	return counterBySecond(slices.Repeat([]float64{perSecond}, 10)...)
+}
+
+// downDuring returns the stalls of a cluster in which one node had no process during s.
+func downDuring(node string, s span) map[string][]run.StoodData {
+	return map[string][]run.StoodData{node: {{Still: run.Still{Start: s.from, End: s.to}, How: run.NodeDown}}}
+}
+
+// timedOp returns a successful operation.
+func timedOp(kind history.Kind, due, call, end int64) packedOp {
+	var packer opPacker
+	return packer.pack(&history.Op{Kind: kind, Outcome: history.OK, Due: due, Call: call, Return: end})
+}
+
+// parseWait returns the wait that text describes, in the syntax of [parsePart].
+func parseWait(text string) run.RequestWait { return parsePart(0, text).RequestWait }
+
+// servedGroup returns count equal requests to port 80. parts is the breakdown of one request.
+func servedGroup(caller string, count int64, parts ...run.RequestPart) run.Served {
+	g := run.Served{Port: "80", Caller: run.Endpoint{Node: caller}, Count: count, Below: 250e3}
+	for _, p := range parts {
+		g.Max += p.NS
+		p.NS *= count
+		g.Parts = append(g.Parts, p)
+	}
+	g.NS = count * g.Max
+	for g.Below <= g.Max {
+		g.Below *= 4
+	}
+	return g
+}
+
+// clientGroup returns count requests from the clients, each of which spends ms milliseconds in one wait.
+func clientGroup(count int64, ms float64, wait string) run.Served {
+	return servedGroup(clientEnd, count, parsePart(ms, wait))
+}
+
+// servedAt holds requests by the node that served them.
+type servedAt map[string][]run.Served
+
+// oneSecondOf returns the traffic of one second in which the given requests were served.
+func oneSecondOf(served servedAt) *clusterTraffic {
+	t := &clusterTraffic{span: span{0, 1e9}, nodes: map[string]*nodeTraffic{}}
+	for name, groups := range served {
+		t.nodes[name] = &nodeTraffic{tracedNS: 1e9, served: slices.Clone(groups)}
+	}
+	return t
+}
+
+// analysisOf follows the clients' requests down the call graph. before may be nil.
+func analysisOf(before, now *clusterTraffic) *requestAnalysis {
+	r := &requestAnalysis{now: now.walkCallGraph(serverLoads(now, before), isFromClient)}
+	r.latency[0] = r.now.latency
+	if before != nil {
+		r.before = before.walkCallGraph(r.now.servers, isFromClient)
+		r.latency[1] = r.before.latency
+	}
+	r.costs = r.now.costsComparedWith(r.before)
+	return r
+}
+
+// timeBySite holds the mean time of a client's request at each site, in ns.
+type timeBySite map[costSite]float64
+
+func timesOfWalk(d *callGraphWalk) timeBySite {
+	out := timeBySite{}
+	for at, c := range d.costs {
+		out[at] = c.ns
+	}
+	return out
+}

@@ -1,0 +1,53 @@
+package diagnose
+
+import (
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestOuterQuotaDistortsAllButCertainCauses(t *testing.T) {
+	const distorted = "an outer CPU quota throttled brownout for 25 % of the time"
+	for _, tt := range []struct {
+		name      string
+		throttled float64
+		suspects  []run.Suspect
+		want      string
+	}{
+		{"no suspect", 0.25, nil, distorted},
+		{
+			"a disk before a crash", 0.25,
+			[]run.Suspect{{Culprit: run.CulpritDisk}, {Culprit: run.CulpritDown}},
+			distorted,
+		},
+		{"a crash", 0.25, []run.Suspect{{Culprit: run.CulpritDown}}, ""},
+		{"a pause", 0.25, []run.Suspect{{Culprit: run.CulpritPause}}, ""},
+		{"memory", 0.25, []run.Suspect{{Culprit: run.CulpritMemory}}, ""},
+		{"throttled only a tenth of the time", 0.1, nil, ""},
+	} {
+		got := (&Observed{}).externalDistortion(&finding{outerThrottledShare: tt.throttled}, tt.suspects)
+		assertAlike(t, tt.name, got, tt.want)
+	}
+}
+
+func TestClientFailuresDistortIfTheyCostOverATenthOfTheTime(t *testing.T) {
+	// The failed operation takes 0.5 s, and a restart of the client takes another 0.5 s.
+	for _, tt := range []struct {
+		name      string
+		failure   history.ClientFailure
+		otherTime int64
+		want      string
+	}{
+		{"a crash", history.ClientExited, 9e9, "the client failed, so the latencies are not the store's"},
+		{"a crash that costs exactly a tenth", history.ClientExited, 9.5e9, ""},
+		{"a silent client may be waiting for the store", history.ClientSilent, 1e9, ""},
+	} {
+		o := &Observed{table: history.NewTable([]history.Op{
+			{ID: 1, Kind: history.Put, Outcome: history.Unknown, Return: 0.5e9, Error: string(tt.failure)},
+			{ID: 2, Kind: history.Put, Outcome: history.OK, Return: tt.otherTime},
+		})}
+		f := &finding{slowdownCandidate: &slowdownCandidate{span: span{0, 10e9}}}
+		assertAlike(t, tt.name, o.externalDistortion(f, nil), tt.want)
+	}
+}

@@ -1,0 +1,264 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/run"
+)
+
+// conditionWait is a wait on a condition variable, which a thread that was itself idle ends.
+const conditionWait = "blocked/thread blocked in=futex"
+
+func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
+	work := clientGroup(3, 4, "disk")
+	stream := func(caller string, count int64) run.Served {
+		return run.Served{Caller: run.Endpoint{Node: caller}, Count: count, Stream: true}
+	}
+	type groups = []run.Served
+	for _, tt := range []struct {
+		name         string
+		served, open groups
+		wantReason   string
+		wantLatency  float64
+		wantMissing  string // the start of the only entry
+		wantDropped  bool
+	}{
+		{name: "three requests", served: groups{work}, wantLatency: 4e6},
+		{name: "two requests", served: groups{clientGroup(2, 4, "disk")}, wantReason: reasonFewRequests},
+		{name: "an unknown caller", served: groups{servedGroup("", 3, parsePart(4, "disk"))}, wantLatency: 4e6},
+		{
+			name: "an inspected caller", served: groups{servedGroup("n2", 3, parsePart(4, "disk"))},
+			wantReason: reasonFewRequests,
+		},
+		{
+			name: "more messages than requests", served: groups{work, stream("", 2), stream(clientEnd, 2)},
+			wantReason: reasonMultiplexed,
+		},
+		{name: "as many messages", served: groups{work, stream("", 3), stream("n2", 9)}, wantLatency: 4e6},
+		{
+			name:        "long polls",
+			served:      groups{work, clientGroup(2, 50, "blocked/message"), clientGroup(5, 50, conditionWait)},
+			wantLatency: 4e6, wantMissing: "the reason why 7 requests waited for a timeout", wantDropped: true,
+		},
+		{
+			name: "requests that are still asleep", served: groups{work}, open: groups{clientGroup(2, 2000, "blocked")},
+			wantLatency: 4e6, wantMissing: "the end of 2 requests that were unanswered",
+		},
+		{
+			name: "a request that hangs on the disk", served: groups{work}, open: groups{clientGroup(1, 1000, "disk")},
+			wantLatency: (3*4e6 + 1000e6) / 4,
+		},
+	} {
+		in := &Inspection{Requests: []run.RequestSample{{Node: "n1", Traced: 1e9, Served: tt.served, Open: tt.open}}}
+		d := &run.Diagnosis{Accounts: []run.Account{{}}}
+		r, reason := in.analyzeRequests(d)
+		assertAlike(t, tt.name+": reason", reason, cmp.Or(tt.wantReason, reasonMetricsExplainMore))
+		r = cmp.Or(r, &requestAnalysis{})
+		assertAlike(t, tt.name+": latency", r.latency[0], tt.wantLatency)
+		assertAlike(t, tt.name+": dropped", r.droppedLongPolls, tt.wantDropped)
+		if len(d.Missing) != btoi(tt.wantMissing != "") ||
+			!strings.HasPrefix(strings.Join(d.Missing, ""), tt.wantMissing) {
+			t.Errorf("%s: missing %q, want %q", tt.name, d.Missing, tt.wantMissing)
+		}
+	}
+	if r, reason := (&Inspection{}).analyzeRequests(&run.Diagnosis{}); r != nil || reason != reasonNotTraced {
+		t.Errorf("no samples: got %+v, %q", r, reason)
+	}
+}
+
+func TestInspectionMatchesPeersWithPathsWithoutTheirPort(t *testing.T) {
+	in := &Inspection{
+		Processes: []Process{{Name: "n1", Paths: []Path{
+			{Peer: "10.0.0.2", Least: []float64{1e6}}, {Peer: "db", Least: []float64{9e6, 2e6, 1e6}},
+		}}},
+		Requests: []run.RequestSample{{Node: "n1", Traced: 1e9, Served: []run.Served{servedGroup(clientEnd, 4,
+			parsePart(8, "cpu"), parsePart(8, "peer peer=udp:10.0.0.2:53"), parsePart(8, "peer peer=db"),
+			parsePart(8, "peer peer=10.0.0.3:80"),
+		)}}},
+	}
+	r, _ := in.analyzeRequests(&run.Diagnosis{Accounts: []run.Account{{
+		Start: 1e9, End: 2e9, Nodes: []run.NodeAccount{{Node: "n1", Time: map[run.State]float64{run.InCodec: 1}}},
+	}}})
+	assertAlike(t, "span", r.now.span, span{1e9, 2e9})
+	assertAlike(t, "costs", timesOfWalk(r.now), timeBySite{
+		{run.InCodec, "n1", ""}:               8e6,
+		{run.OnLink, "n1", "udp:10.0.0.2:53"}: 1e6, {run.OnDependent, "n1", "udp:10.0.0.2:53"}: 7e6,
+		{run.OnLink, "n1", "db"}: 2e6, {run.OnDependent, "n1", "db"}: 6e6,
+		{run.OnDependent, "n1", "10.0.0.3:80"}: 8e6,
+	})
+}
+
+func TestThreadAwaitsAnEventIfAnIdleThreadWakesIt(t *testing.T) {
+	for wait, want := range map[string]bool{
+		conditionWait: true,
+		"blocked/request blocked/client in=futex":  true,
+		"blocked/request blocked/message in=futex": true,
+		"blocked/request blocked/timer in=futex":   false,
+		"queued/thread blocked in=futex":           false,
+		"blocked/thread blocked in=epoll":          false,
+		"blocked/thread cpu in=futex":              false,
+	} {
+		assertAlike(t, wait, awaitsEvent(parseWait(wait)), want)
+	}
+}
+
+func TestEventWaitersAreDroppedIfTheyAreAboutHalfOfTheRequests(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		waiters run.Served
+		want    int64
+	}{
+		{"46 % wait 10 ms", clientGroup(46, 10, conditionWait), 46},
+		{"45 %", clientGroup(45, 10, conditionWait), 0},
+		{"a shorter wait", clientGroup(46, 9, conditionWait), 0},
+		{"a wait for the disk", clientGroup(46, 10, "disk"), 0},
+	} {
+		traffic := oneSecondOf(servedAt{"n1": {tt.waiters, {Count: 100 - tt.waiters.Count}}})
+		assertAlike(t, tt.name, traffic.dropEventWaiters(), tt.want)
+		assertAlike(t, tt.name+": left", sumRequests(traffic.node("n1").served, anyRequest).count, float64(100-tt.want))
+	}
+}
+
+func TestUnansweredRequestsAreThoseLongAsleepInTheLastSample(t *testing.T) {
+	asleep := []run.RequestPart{parsePart(1, "blocked")}
+	in := &Inspection{Requests: []run.RequestSample{
+		{Node: "n1", Open: []run.Served{{Count: 100, Below: 4e9, Parts: asleep}}},
+		{Node: "n2", Open: []run.Served{{Count: 1, Below: 4e9, Parts: asleep}}},
+		{Node: "n1", Open: []run.Served{
+			{Count: 2, Below: 4e9, Parts: asleep},
+			{Count: 4, Below: 4e9, Parts: asleep, Stream: true},
+			{Count: 8, Below: 4 * longPollTime, Parts: asleep},
+			{Count: 16, Below: 4e9},
+			{Count: 32, Below: 4e9, Parts: []run.RequestPart{parsePart(1, "disk")}},
+		}},
+	}}
+	assertAlike(t, "requests", in.countUnanswered(), 1+2)
+}
+
+func TestInspectedRequestsAreSuspectOnlyBeyondFixedLimits(t *testing.T) {
+	const lock = "blocked/request"
+	type groups = []run.Served
+	// All requests are served in one second, so 4 requests of 12.5 ms mean that 0.05 wait at a time.
+	for _, tt := range []struct {
+		name         string
+		served       groups
+		stolen       float64
+		droppedPolls bool
+		want         string
+	}{
+		{name: "slow waiters at the limit", served: groups{clientGroup(4, 12.5, "disk")}, want: "disk n1"},
+		{name: "below the limit", served: groups{clientGroup(4, 12, "disk")}},
+		{name: "steal raises the limit", served: groups{clientGroup(4, 20, "disk")}, stolen: 0.05},
+		{name: "requests of exactly 10 ms", served: groups{clientGroup(8, 10, "disk")}, want: "disk n1"},
+		{name: "three slow requests", served: groups{clientGroup(3, 99, "disk")}, want: "disk n1"},
+		{name: "two slow requests", served: groups{clientGroup(2, 99, "disk"), clientGroup(9, 1, "disk")}},
+		{
+			name:   "slow requests of an inspected caller",
+			served: groups{clientGroup(8, 1, "disk"), servedGroup("n2", 8, parsePart(99, "disk"))},
+		},
+		{
+			name:   "slow requests are a minor part",
+			served: groups{clientGroup(4, 20, "disk"), clientGroup(500, 1, "disk")},
+		},
+		{name: "short lock waits at the limit", served: groups{clientGroup(128, 500.0/128, lock)}, want: "locks n1"},
+		{name: "fewer short lock waits", served: groups{clientGroup(127, 500.0/128, lock)}},
+		{name: "as many short disk waits", served: groups{clientGroup(128, 500.0/128, "disk")}},
+		{name: "the run queue has its own limits", served: groups{clientGroup(8, 20, "runnable")}},
+		{name: "a guessed state", served: groups{clientGroup(8, 20, "queued disk")}, want: "disk n1"},
+		{
+			name: "a guessed state among long polls", served: groups{clientGroup(8, 20, "queued disk")},
+			droppedPolls: true,
+		},
+		{
+			name:         "half is guessed among long polls",
+			served:       groups{clientGroup(4, 20, "queued disk"), clientGroup(4, 20, "disk")},
+			droppedPolls: true, want: "disk n1",
+		},
+		{
+			name: "a guessed call among long polls", served: groups{clientGroup(8, 20, "queued peer peer=db")},
+			droppedPolls: true, want: "downstream n1 db",
+		},
+	} {
+		r := analysisOf(nil, oneSecondOf(servedAt{"n1": tt.served}))
+		r.droppedLongPolls = tt.droppedPolls
+		got := ""
+		for _, s := range r.suspectsBeyondLimits(&Observed{}, tt.stolen) {
+			got += formatSuspect(s)
+		}
+		assertAlike(t, tt.name, got, tt.want)
+	}
+}
+
+func TestInspectedWaitForAnEventIsOnlyAPossibleCause(t *testing.T) {
+	o := &Observed{
+		nodes:     metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0)}},
+		locations: map[codeLocation]*series{{"n1", "off.lock", "take"}: gaugeFrom(0, 4)},
+	}
+	r := analysisOf(nil, eightRequests(parsePart(20, conditionWait)))
+	want := leadSuspect(r)
+	want.Confidence = confidencePossible
+	want.Evidence = append(want.Evidence,
+		"long polls that wait on a condition variable look the same", "threads blocked in take 4")
+	assertAlike(t, "suspects", r.suspectsBeyondLimits(o, 0), []run.Suspect{want})
+}
+
+func TestResourceComesFirstIfRequestsCannotIdentifyIt(t *testing.T) {
+	sure := func(culprit string) run.Suspect {
+		return run.Suspect{Culprit: culprit, Node: "n1", Confidence: confidenceLikely}
+	}
+	unsure := func(culprit string) run.Suspect {
+		return run.Suspect{Culprit: culprit, Node: "n1", Confidence: confidencePossible}
+	}
+	call := sure(run.CulpritDownstream)
+	call.Peer = "n2"
+	openTransaction := sure(run.CulpritLocks)
+	openTransaction.Remedy = remedyCommitSooner
+	const first, last = true, false
+	for _, tt := range []struct {
+		name          string
+		lead          run.Suspect
+		culprit, node string
+		want          bool
+	}{
+		{"a quota on the same node", sure(run.CulpritCPU), run.CulpritThrottling, "n1", first},
+		{"a quota on another node", sure(run.CulpritCPU), run.CulpritThrottling, "n2", last},
+		{"a disk on the same node", sure(run.CulpritCPU), run.CulpritDisk, "n1", last},
+		{"the same cause on another node", sure(run.CulpritDisk), run.CulpritDisk, "n2", last},
+		{"the disk of the slow peer", call, run.CulpritDisk, "n2", first},
+		{"the disk of its caller", call, run.CulpritDisk, "n1", last},
+		{"the slow peer exited", call, run.CulpritDown, "n2", last},
+		{"a slow link prolongs transactions", openTransaction, run.CulpritNetwork, "n1", first},
+		{"a slow disk does not", openTransaction, run.CulpritDisk, "n1", last},
+		{"a slow link and another lock", sure(run.CulpritLocks), run.CulpritNetwork, "n1", last},
+		{"an uncertain lock", unsure(run.CulpritLocks), run.CulpritDisk, "n1", first},
+		{"an uncertain sleep", unsure(run.CulpritBlocked), run.CulpritDisk, "n1", first},
+		{"an uncertain sleep and a busy CPU", unsure(run.CulpritBlocked), run.CulpritCPU, "n1", last},
+		{"uncertain CPU time", unsure(run.CulpritCPU), run.CulpritDisk, "n1", last},
+	} {
+		want := []run.Suspect{tt.lead, run.Suspect{Culprit: tt.culprit, Node: tt.node}.WithRemedy()}
+		if tt.want == first {
+			slices.Reverse(want)
+		}
+		got := mergeSuspects([]run.Suspect{tt.lead}, []resourceCost{{culprit: tt.culprit, node: tt.node}})
+		assertAlike(t, tt.name, got, want)
+	}
+}
+
+func TestResourceThatRequestsAlsoShowAddsOnlyItsEvidence(t *testing.T) {
+	got := mergeSuspects([]run.Suspect{{Culprit: run.CulpritDisk, Node: "n1", Evidence: []string{"traced"}}},
+		[]resourceCost{{culprit: run.CulpritDisk, node: "n1", evidence: []string{"counted"}}})
+	assertAlike(t, "suspects", got, []run.Suspect{
+		{Culprit: run.CulpritDisk, Node: "n1", Evidence: []string{"traced", "counted"}},
+	})
+}
+
+func TestLockCountersAreIgnoredIfRequestsShowAnotherCause(t *testing.T) {
+	traced := []run.Suspect{{Culprit: run.CulpritDisk, Node: "n1"}}
+	locks := []resourceCost{{culprit: run.CulpritLocks, node: "n1"}}
+	assertAlike(t, "with a traced cause", mergeSuspects(traced, locks), traced)
+	assertAlike(t, "without one", mergeSuspects(nil, locks),
+		[]run.Suspect{run.Suspect{Culprit: run.CulpritLocks, Node: "n1"}.WithRemedy()})
+}

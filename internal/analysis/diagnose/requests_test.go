@@ -1,0 +1,214 @@
+package diagnose
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/run"
+)
+
+func TestOnlyADamagedRequestFileIsReportedAsMissingData(t *testing.T) {
+	const line = `{"t_ns":1,"node":"n1"}` + "\n"
+	for _, tt := range []struct {
+		name             string
+		files            fstest.MapFS
+		samples, missing int
+	}{
+		{"no file", fstest.MapFS{}, 0, 0},
+		{"an intact file", fstest.MapFS{run.RequestsFile: {Data: []byte(line + line)}}, 2, 0},
+		{"a damaged second line", fstest.MapFS{run.RequestsFile: {Data: []byte(line + "}\n" + line)}}, 1, 1},
+	} {
+		o := &Observed{}
+		samples := slices.Collect(o.readRequestSamples(tt.files))
+		if len(samples) != tt.samples || len(o.missingData) != tt.missing ||
+			(tt.missing > 0 && !strings.HasPrefix(o.missingData[0], "requests: requests.jsonl:2: ")) {
+			t.Errorf("%s: got %d samples and the missing data %q", tt.name, len(samples), o.missingData)
+		}
+	}
+}
+
+func TestAddedRequestSamplesAccumulate(t *testing.T) {
+	r := NewRecent()
+	r.AddRequests([]run.RequestSample{{T: 1}})
+	r.AddRequests([]run.RequestSample{{T: 2}})
+	assertAlike(t, "samples", r.observed.requests, []run.RequestSample{{T: 1}, {T: 2}})
+}
+
+func TestTrafficSumsTheSamplesOfANodeAndSetsStreamsApart(t *testing.T) {
+	done, open := clientGroup(2, 1, "cpu"), clientGroup(1, 100, "disk")
+	stream := clientGroup(5, 1, "unread")
+	stream.Stream = true
+	db := endpoint("db")
+	sample := run.RequestSample{
+		T: 1e9, For: 1e9, Traced: 0.5e9, Node: "n1",
+		Served: []run.Served{done, stream}, Open: []run.Served{open, stream},
+		Calls: []run.Calls{
+			{Peer: db, Count: 7, NS: 6, Failed: 5, Joined: 4, Network: 3, Connects: 2, ConnectNS: 1},
+			{Peer: db, Count: 100, Stream: true},
+		},
+		Slow: []run.SlowRequest{{NS: 1e6}}, CPU: map[string]int64{"worker": 3},
+	}
+	untraced := run.RequestSample{T: 1e9, For: 1e9, Node: "n2"}
+	got := collectTraffic([]run.RequestSample{sample, untraced, sample}, span{0, 2e9})
+	assertAlike(t, "nodes", got.nodes, map[string]*nodeTraffic{"n1": {
+		tracedNS: 1e9, served: []run.Served{done, done}, unfinished: []run.Served{open, open},
+		streamMessages: map[string]float64{clientEnd: 10},
+		calls: map[run.Endpoint]run.Calls{
+			db: {Count: 14, NS: 12, Failed: 10, Joined: 8, Network: 6, Connects: 4, ConnectNS: 2},
+		},
+		slowRequests: []run.SlowRequest{{NS: 1e6}, {NS: 1e6}}, cpuByThread: map[string]float64{"worker": 6},
+	}})
+}
+
+func TestRequestsAndCallsCountInTheSpanInWhichTheyBegan(t *testing.T) {
+	// The middle of the sample is at 2.5 s, and the span is from 1 s to 2 s.
+	for _, tt := range []struct {
+		name string
+		ms   int64
+		want int
+	}{
+		{"began before the span", 1501, 0},
+		{"began at its start", 1500, 1},
+		{"began just before its end", 501, 1},
+		{"began at its end", 500, 0},
+	} {
+		n := collectTraffic([]run.RequestSample{
+			{T: 2e9, For: 1e9, Traced: 1e9, Node: "n1"},
+			{
+				T: 3e9, For: 1e9, Traced: 1e9, Node: "n1",
+				Served: []run.Served{clientGroup(2, float64(tt.ms), "cpu")},
+				Calls:  []run.Calls{{Peer: endpoint("db"), Count: 2, NS: 2 * tt.ms * 1e6}},
+				Slow:   []run.SlowRequest{{NS: tt.ms * 1e6}},
+			},
+		}, span{1e9, 2e9}).node("n1")
+		assertAlike(t, tt.name, []int{len(n.served), len(n.calls), len(n.slowRequests)},
+			[]int{tt.want, tt.want, tt.want})
+		assertAlike(t, tt.name+": traced time", n.tracedNS, 1e9)
+	}
+}
+
+func TestCallsToAllPortsOfAPeerAreSummed(t *testing.T) {
+	n := &nodeTraffic{calls: map[run.Endpoint]run.Calls{
+		{Node: "db", Addr: "db:1"}: {Count: 1}, {Node: "db", Addr: "db:2"}: {Count: 2}, endpoint("cache"): {Count: 4},
+	}}
+	assertAlike(t, "calls", n.callsTo("db"), run.Calls{Count: 3})
+}
+
+func TestLongPollWaitsForAnEventAndNotForAResource(t *testing.T) {
+	for _, tt := range []struct {
+		ms   float64
+		wait string
+		want bool
+	}{
+		{900, "blocked/thread", true},
+		{899, "blocked/thread", false},
+		{900, "unattributed", true},
+		{900, "unread blocked/timer", false},
+		{900, "blocked/thread in=lock", false},
+		{900, "blocked/child in=child", false},
+		{900, "disk", false},
+		{900, "blocked/memory", false},
+		{900, "blocked/stopped", false},
+		{900, "blocked/request blocked/client in=futex", true},
+		{900, "blocked/request blocked/client in=epoll", false},
+		{900, "blocked/request blocked/timer in=futex", false},
+		{900, "queued/request", true},
+		{1, "blocked/message", true},
+		{1, "blocked/client", true},
+		{1, "queued blocked/message", true},
+		{1, "blocked/thread blocked/message", false},
+		{200, "queued", true},
+		{199, "queued", false},
+		{200, "blocked/timer in=futex", true},
+		{199, "blocked/timer in=futex", false},
+		{200, "blocked/timer in=sleep", false},
+	} {
+		if got := looksLikeLongPoll(clientGroup(2, tt.ms, tt.wait)); got != tt.want {
+			t.Errorf("%v ms in %q: got %v, want %v", tt.ms, tt.wait, got, tt.want)
+		}
+	}
+	if looksLikeLongPoll(servedGroup(clientEnd, 1, parsePart(5, "blocked/message"), parsePart(5, "cpu"))) {
+		t.Error("a request that is idle for only half of its time looks like a long poll")
+	}
+}
+
+func TestLongPollsAreDroppedOnlyForCallersThatUsuallyPoll(t *testing.T) {
+	poll, work := clientGroup(3, 50, "blocked/message"), clientGroup(7, 50, "cpu")
+	both := []run.Served{poll, work}
+	for _, tt := range []struct {
+		name        string
+		usual, want []run.Served
+		dropped     int64
+	}{
+		{"the caller usually polls and works", both, []run.Served{work}, 3},
+		{"its usual polls last 1 ms", []run.Served{clientGroup(1, 1, "blocked/message")}, []run.Served{work}, 3},
+		{"its usual polls are shorter", []run.Served{clientGroup(1, 0.5, "blocked/message")}, both, 0},
+		{"it usually only works", []run.Served{work}, both, 0},
+		{"another caller usually polls", []run.Served{servedGroup("n2", 1, parsePart(50, "blocked/message"))}, both, 0},
+	} {
+		now := oneSecondOf(servedAt{"n1": both})
+		assertAlike(t, tt.name+": dropped", now.dropLongPolls(oneSecondOf(servedAt{"n1": tt.usual})), tt.dropped)
+		assertAlike(t, tt.name, now.node("n1").served, tt.want)
+	}
+}
+
+func TestHangingRequestsCountIfTheyFarOutweighTheFinishedOnes(t *testing.T) {
+	hanging := clientGroup(2, 1000, "disk")
+	young := hanging
+	young.Below = longPollTime
+	for _, tt := range []struct {
+		name           string
+		unfinished     []run.Served
+		count, seconds float64 // one finished request took 0.5 s
+	}{
+		{"two hanging requests", []run.Served{hanging}, 3, 2.5},
+		{"later samples list the same two again", []run.Served{hanging, hanging, hanging}, 3, 6.5},
+		{"a third request joins them", []run.Served{hanging, clientGroup(3, 1000, "disk")}, 4, 5.5},
+		{"only twice the finished time", []run.Served{clientGroup(1, 1000, "disk")}, 1, 0.5},
+		{"the requests are too young", []run.Served{young}, 1, 0.5},
+		{"they wait for no resource", []run.Served{clientGroup(2, 1000, "blocked/message")}, 1, 0.5},
+		{"their wait is unknown", []run.Served{{Count: 2, NS: 2e9, Below: 4e9}}, 1, 0.5},
+	} {
+		traffic := oneSecondOf(servedAt{"n1": {clientGroup(1, 500, "cpu")}})
+		traffic.nodes["n1"].unfinished = tt.unfinished
+		traffic.addHangingRequests(isResourceWait)
+		got := sumRequests(traffic.node("n1").served, anyRequest)
+		assertAlike(t, tt.name, []float64{got.count, got.ns / 1e9}, []float64{tt.count, tt.seconds})
+	}
+}
+
+func TestRequestTotalsMergeEqualWaits(t *testing.T) {
+	pooled := servedGroup(clientEnd, 2, parsePart(1, "cpu"), parsePart(2, "disk"))
+	pooled.HandedOff = 1
+	all := []run.Served{pooled, servedGroup("n2", 9, parsePart(9, "cpu")), clientGroup(1, 3, "disk")}
+	got := sumRequests(all, func(g run.Served) bool { return g.Caller.Node == clientEnd })
+	assertAlike(t, "totals", got, requestTotals{
+		count: 3, ns: 9e6, handedOff: 1, parts: []run.RequestPart{parsePart(2, "cpu"), parsePart(7, "disk")},
+	})
+}
+
+func TestBlockingWorkIsTheRequestsOwnTimeInThatState(t *testing.T) {
+	totals := sumRequests([]run.Served{servedGroup(clientEnd, 2,
+		parsePart(1, "disk"), parsePart(2, "disk/sync"), parsePart(4, "peer peer=n2"), parsePart(8, "peer peer=n3"),
+		parsePart(16, "blocked/timer"), parsePart(32, "blocked/request disk"),
+	)}, anyRequest)
+	for wait, want := range map[string]float64{
+		"unread disk": 3e6, "unread peer peer=n2": 4e6, "unread blocked/client peer=n9": 16e6, "unread cpu": 0,
+	} {
+		assertAlike(t, wait, totals.meanBlockingWorkTime(parseWait(wait)), want)
+	}
+}
+
+func TestMaxEntryBreaksATieByTheSmallestKey(t *testing.T) {
+	// Repeat, so that a result that depends on the order of the map is noticed.
+	for range 100 {
+		if key, v := maxEntry(map[string]float64{"a": 1, "b": 3, "c": 3, "d": 3, "e": 2}); key != "b" || v != 3 {
+			t.Fatalf("got %q with %v, want b with 3", key, v)
+		}
+	}
+	if key, v := maxEntry(map[string]float64{"a": 0, "b": -1}); key != "" || v != 0 {
+		t.Errorf("got %q with %v, want no entry, because none is positive", key, v)
+	}
+}

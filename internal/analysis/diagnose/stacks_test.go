@@ -1,0 +1,75 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/run"
+)
+
+func TestAbsentOrDamagedStacksAreReportedAsMissingData(t *testing.T) {
+	const line = `{"t_ns":1,"node":"n1"}` + "\n"
+	for _, tt := range []struct {
+		name        string
+		files       fstest.MapFS
+		samples     int
+		wantMissing string // the start of the only entry
+	}{
+		{"no file", fstest.MapFS{}, 0, "stacks: not sampled in this run"},
+		{"an empty file", fstest.MapFS{run.StacksFile: {}}, 0, "stacks: not sampled in this run"},
+		{"an intact file", fstest.MapFS{run.StacksFile: {Data: []byte(line + line)}}, 2, ""},
+		{
+			"a damaged line",
+			fstest.MapFS{run.StacksFile: {Data: []byte(line + "}\n" + line)}},
+			1,
+			"stacks: stacks.jsonl:2: ",
+		},
+	} {
+		o := &Observed{}
+		samples := slices.Collect(o.readStackSamples(tt.files))
+		if len(samples) != tt.samples || len(o.missingData) != btoi(tt.wantMissing != "") ||
+			!strings.HasPrefix(strings.Join(o.missingData, ""), tt.wantMissing) {
+			t.Errorf("%s: got %d samples and the missing data %q", tt.name, len(samples), o.missingData)
+		}
+	}
+}
+
+func TestStackSamplesBecomeSeriesByKindAndFunction(t *testing.T) {
+	sample := run.StackSample{
+		T: 2e9, For: 2e9, Node: "n1",
+		On: []run.Stack{
+			{Frames: "[other];[gc]", NS: 1e9}, {Frames: "main;serve", NS: 0.5e9}, {Frames: "serve", NS: 1e9},
+		},
+		Off: []run.Stack{{Frames: "main;put;__x64_sys_futex;futex_wait;[mutex]", NS: 4e9}},
+	}
+	later := sample
+	later.T = 4e9
+	o := &Observed{nodes: metricsByNode{"n1": {}}}
+	known := map[stackKey]codeLocation{}
+	for _, s := range []run.StackSample{sample, later, {T: 6e9, Node: "n1"}, {T: 6e9, For: 2e9, Node: "n9"}} {
+		o.addStacks(s, known)
+	}
+	twice := func(v float64) *series { return &series{times: []int64{1e9, 3e9}, values: []float64{v, v}} }
+	assertAlike(t, "kinds", o.nodes, metricsByNode{"n1": {
+		"on.gc": twice(0.5), "off.lock": twice(2), "on.serialization": twice(0), "on.lock": twice(0),
+		"off.gc": twice(0),
+	}})
+	assertAlike(t, "functions", o.locations, map[codeLocation]*series{
+		{"n1", "on.other", "serve"}: twice(0.75), {"n1", "off.lock", "put"}: twice(2),
+	})
+}
+
+func TestCacheOfStackLocationsIsBounded(t *testing.T) {
+	o := &Observed{nodes: metricsByNode{"n1": {}}}
+	known := map[stackKey]codeLocation{}
+	for i := range maxCachedStacks {
+		known[stackKey{frames: fmt.Sprint(i)}] = codeLocation{}
+	}
+	for _, want := range []int{maxCachedStacks + 1, 1} {
+		o.addStacks(run.StackSample{For: 1e9, Node: "n1", On: []run.Stack{{Frames: "main"}}}, known)
+		assertAlike(t, "cached stacks", len(known), want)
+	}
+}
