@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -66,5 +67,105 @@ func TestRemovedNodeCountsAsDownOnlyUntilRemoval(t *testing.T) {
 		if diff := cmp.Diff(tt.want, got); diff != "" {
 			t.Errorf("%s: %s", tt.name, diff)
 		}
+	}
+}
+
+func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
+	rec := newBareRecord(t,
+		ackedPut(0, 0, ms),
+		punctualOp(history.Put, history.Fail, 2*s-1, 2*s+ms), // due before the action
+		punctualOp(history.Put, history.Fail, 2*s, 2*s+ms),
+		ackedPut(3*s, 3*s, 3*s+ms),
+		ackedPut(3*s, 3*s, 3500*ms),                        // later than the timeout
+		punctualOp(history.Put, history.Fail, 4*s, 4*s+ms), // due after the action
+	)
+	rec.plan.Load.Timeout = 100 * time.Millisecond
+	rec.plan.Actions = []plan.Action{
+		{ID: "a1", Kind: plan.Exec, At: time.Second, For: 2 * time.Second},
+		{ID: "a2", Kind: plan.LeaderMove, At: 9 * time.Second},
+	}
+	rec.events = []run.Event{
+		{T: 2 * s, Type: run.ActionStarted, Fix: "a1", Nodes: []string{"n1"}},
+		{
+			T: 3 * s, Type: run.ActionEnded, Fix: "a1", Nodes: []string{"n2"}, Bit: run.BitNo, Text: "exit 1",
+			Measured: map[string]any{"code": 1, run.RejectedKey: "busy"},
+		},
+		{T: 5 * s, Type: run.Note, Fix: "a1"},
+	}
+	baseline := rec.performanceIn(0, s)
+	checkSame(t, "actions", rec.actionResults([]run.Phase{{Name: "baseline", End: s}}), []run.Action{
+		{
+			ID: "a1", Kind: plan.Exec, Start: 2 * s, Done: 3 * s, End: 4 * s, Nodes: []string{"n2"},
+			Requested: map[string]any{}, Measured: map[string]any{"code": 1}, Verified: run.BitNo, Why: "exit 1",
+			Rejected: "busy", Before: baseline, During: rec.performanceIn(2*s, 4*s), Errors: 2,
+		},
+		{
+			ID: "a2", Kind: plan.LeaderMove, Start: 9 * s, End: 9 * s, Nodes: []string{}, Requested: map[string]any{},
+			Measured: map[string]any{}, Verified: run.BitUnmeasured, Why: "the run ended first", Before: baseline,
+		},
+	})
+}
+
+func TestPerformanceCoversOperationsOfPeriod(t *testing.T) {
+	rec := newBareRecord(t, ackedPut(0, 0, 5), ackedPut(s, s, s+5), ackedPut(2*s, 2*s, 3*s))
+	checkSame(t, "two seconds", rec.performanceIn(0, 2*s), &run.Pace{P50: 5, P99: 5, Throughput: 1, N: 2})
+	checkSame(t, "an empty period", rec.performanceIn(s, s), nil)
+}
+
+func TestUnverifiedActionIsReportedWithItsCause(t *testing.T) {
+	for _, tt := range []struct {
+		verified run.Bit
+		rejected string
+		want     finding
+	}{
+		{run.BitYes, "", finding{}},
+		{run.BitNo, "busy", finding{run.ActionRejected, "the store rejected an action: a2 exec: busy"}},
+		{run.BitNo, "", finding{run.ActionNotSeen, "an action had no effect: a2 exec: exit 1"}},
+		{run.BitUnmeasured, "", finding{run.ActionNotSeen, "an action could not be verified: a2 exec: exit 1"}},
+	} {
+		got := findUnverifiedAction([]run.Action{
+			{ID: "a1", Verified: run.BitYes},
+			{ID: "a2", Kind: plan.Exec, Verified: tt.verified, Rejected: tt.rejected, Why: "exit 1"},
+		})
+		checkSame(t, string(tt.verified), got, tt.want)
+	}
+}
+
+func TestStoreMayStallWhileNodeIsDownOrActionOrMembershipChangeRuns(t *testing.T) {
+	node := func(at int64, what run.EventType) run.Event { return run.Event{T: at, Type: what, Node: "n1"} }
+	action := func(at int64, what run.EventType) run.Event { return run.Event{T: at, Type: what, Fix: "a1"} }
+	member := func(at int64, kind string) run.Event {
+		return run.Event{T: at, Type: run.MemberChanged, Node: "n1", Kind: kind}
+	}
+	const end = 10
+	for _, tt := range []struct {
+		name   string
+		events []run.Event
+		want   []span
+	}{
+		{"a restart", []run.Event{node(1, run.NodeExited), node(3, run.NodeReady)}, []span{{1, 3}}},
+		{"two exits", []run.Event{node(1, run.NodeExited), node(3, run.NodeExited)}, []span{{1, end}}},
+		{"an exit at the end", []run.Event{node(end, run.NodeExited)}, []span{}},
+		{"a first start", []run.Event{node(1, run.NodeStarted), node(2, run.NodeReady)}, nil},
+		{"an action", []run.Event{action(1, run.ActionStarted), action(3, run.ActionEnded)}, []span{{1, 3}}},
+		{"a join", []run.Event{member(1, run.MemberJoining), member(3, run.MemberJoined)}, []span{{1, 3}}},
+		{
+			"an exit after a removal",
+			[]run.Event{member(1, run.MemberLeaving), member(3, run.MemberRemoved), node(4, run.NodeExited)},
+			[]span{{1, 3}},
+		},
+		{"a removal after an exit", []run.Event{node(1, run.NodeExited), member(3, run.MemberRemoved)}, []span{{1, 3}}},
+		{"a node stays down", []run.Event{node(1, run.NodeExited), member(3, run.MemberDown)}, []span{{1, end}}},
+		{
+			"a removed node exits while it joins again",
+			[]run.Event{
+				member(1, run.MemberRemoved), member(2, run.MemberJoining), node(3, run.NodeExited),
+				member(4, run.MemberJoined),
+			},
+			[]span{{2, 4}, {3, end}},
+		},
+	} {
+		rec := &record{events: tt.events}
+		checkSame(t, tt.name, rec.unavailablePeriods(end), tt.want)
 	}
 }

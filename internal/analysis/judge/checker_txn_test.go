@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"brownout/checker"
+	"brownout/checker/txn"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -59,4 +60,10 @@ func TestTxnGuaranteeIsBrokenOnlyIfDocumentedLevelIsViolated(t *testing.T) {
 			t.Errorf("%+v: %+v", tt, got)
 		}
 	}
+}
+
+func TestDefaultIsolationLevelIsRequestedOneIfRunHasNoGuarantees(t *testing.T) {
+	r := Run{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
+	r.Plan.Load.Settings = map[string]string{"isolation": "read uncommitted"}
+	checkSame(t, "level", defaultIsolationLevel(r), txn.ReadUncommitted)
 }

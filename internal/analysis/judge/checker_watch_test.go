@@ -1,6 +1,8 @@
 package judge
 
 import (
+	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -46,5 +48,88 @@ func TestFaultThatLeavesTCPWorkingDoesNotDisconnectClients(t *testing.T) {
 		if _, cuts := silentlyDisconnectedNode(run.Event{Kind: kind, Requested: requested}, "client>n2"); cuts {
 			t.Errorf("%s with %v excuses a stalled watch", kind, requested)
 		}
+	}
+}
+
+func TestLightPacketLossDisconnectsClientsOnlyIfItComesInBursts(t *testing.T) {
+	for _, tt := range []struct {
+		requested plan.Params
+		want      bool
+	}{
+		{plan.Params{"percent": minDisconnectingLossPercent}, true},
+		{plan.Params{"percent": minDisconnectingLossPercent - 1}, false},
+		{plan.Params{"percent": 1, "burst": 10}, true},
+		{plan.Params{"percent": 1, "profile": "ramp"}, true},
+		{plan.Params{}, true},
+	} {
+		_, got := silentlyDisconnectedNode(run.Event{Kind: "net.loss", Requested: tt.requested}, "client>n2")
+		checkSame(t, fmt.Sprint(tt.requested), got, tt.want)
+	}
+}
+
+func TestFaultThatMovesDisconnectsClientsOfItsNewNodeUntilFirstHeal(t *testing.T) {
+	events := []run.Event{
+		{T: 1, Type: run.FaultFired, Fault: "f1", Kind: "net.loss", Nodes: []string{"client>n1"}},
+		{T: 2, Type: run.FaultChanged, Fault: "f1", Nodes: []string{"client>n2"}},
+		{T: 3, Type: run.FaultHealed, Fault: "f1"},
+		{T: 4, Type: run.FaultHealed, Fault: "f1"},
+	}
+	var got []string
+	for _, cut := range findSilentDisconnects(Run{Plan: &plan.Plan{}, Events: events}) {
+		got = append(got, fmt.Sprintf("%s from %d to %d", cut.Node, cut.Start, cut.End))
+	}
+	checkSame(t, "cuts", got, []string{"n1 from 1 to 3", "n2 from 2 to 3"})
+}
+
+func TestWatchOptionsFollowPlanAndGuarantees(t *testing.T) {
+	type options = watch.Options
+	for _, tt := range []struct {
+		name     string
+		edit     func(*Run)
+		editWant func(*options)
+	}{
+		{"the base case", func(*Run) {}, func(*options) {}},
+		{
+			"revisions may have gaps",
+			func(r *Run) { r.Manifest.Target.Guarantees.Consecutive = false },
+			func(o *options) { *o = options{AllCuts: true, Unwatched: true} },
+		},
+		{
+			"the calibration writes too",
+			func(r *Run) { r.Plan.Load.OfMax = 0.5 },
+			func(o *options) { *o = options{AllCuts: true, Unwatched: true} },
+		},
+		{
+			"the user's program may compact",
+			func(r *Run) { r.Plan.Target.Program = &plan.Program{} },
+			func(o *options) { o.SoleCompactor = false },
+		},
+		{
+			"the store compacts by itself",
+			func(r *Run) { r.Plan.Target.Config = map[string]string{"flags": "--auto-compaction-retention=1"} },
+			func(o *options) { o.SoleCompactor = false },
+		},
+		{
+			"watchers",
+			func(r *Run) { r.Plan.Load.Settings["slow_watchers"] = "2" },
+			func(o *options) { o.Unwatched = false },
+		},
+		{
+			"a power loss",
+			func(r *Run) {
+				r.Events = []run.Event{{Type: run.FaultFired, Kind: "power.loss", Nodes: []string{"n1"}}}
+			},
+			func(o *options) {
+				o.Cuts = []watch.Cut{{Span: checker.Span{End: math.MaxInt64}, Node: "n1", Fault: "power.loss"}}
+			},
+		},
+	} {
+		r := Run{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
+		r.Plan.Load.Settings = map[string]string{"watchers": "0", "keys": "5"}
+		r.Manifest.Target.Guarantees = &run.Guarantees{Consecutive: true}
+		tt.edit(&r)
+		want := options{Consecutive: true, SoleCompactor: true, AllCuts: true, Unwatched: true}
+		tt.editWant(&want)
+		checkSame(t, tt.name, watchOptions(r), want)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/checker"
 	"brownout/internal/analysis/historyformat"
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -172,5 +173,105 @@ func TestMalformedHistoryFileReturnsError(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want %q", err, want)
 		}
+	}
+}
+
+func TestWorkloadHasOnlyItsOwnOperationKinds(t *testing.T) {
+	tool := plan.Load{Tool: &plan.Tool{}}
+	web := plan.Load{Kind: plan.HTTPKind, HTTP: &plan.HTTPLoad{Requests: []plan.HTTPRequest{{Name: "pay"}}}}
+	for _, tt := range []struct {
+		name string
+		load plan.Load
+		want []history.Kind
+	}{
+		{"kv", plan.Load{}, []history.Kind{history.Put}},
+		{"a load tool", tool, []history.Kind{history.ToolRequest, history.IntervalMean}},
+		{"HTTP", web, []history.Kind{"pay"}},
+	} {
+		rec := &record{plan: plan.Plan{Load: tt.load}}
+		all := []history.Kind{history.Put, history.Acquire, history.ToolRequest, history.IntervalMean, "pay"}
+		got := slices.DeleteFunc(all, func(kind history.Kind) bool { return !rec.workloadHasOpKind(kind) })
+		checkSame(t, tt.name, got, tt.want)
+	}
+}
+
+func TestUnknownWorkloadHasNoChecker(t *testing.T) {
+	rec := &record{plan: plan.Plan{Load: plan.Load{Kind: "graph"}}}
+	if err := rec.openChecker(); err == nil || !strings.Contains(err.Error(), `unknown workload "graph"`) {
+		t.Errorf("error %v, want an unknown workload", err)
+	}
+}
+
+func TestRegistersOfWatchWorkloadAreOnlyKeysThatGetsRead(t *testing.T) {
+	ops := []history.Op{
+		{Kind: history.Put},
+		{Kind: history.Txn},
+		{Kind: history.Compact},
+		{Kind: history.Delete, Phase: history.Background},
+		{Kind: history.Delete, Phase: history.Final},
+		{Kind: history.Get, Phase: history.Final},
+	}
+	for workload, want := range map[string][]history.Kind{
+		"watch": {history.Put, history.Put, history.Get},
+		"kv":    {history.Put, history.Txn, history.Compact, history.Delete, history.Delete, history.Get},
+	} {
+		p := &plan.Plan{Expect: []plan.Expectation{{Text: "no acknowledged write is lost"}}}
+		k := Checkers[workload](Run{Plan: p, Manifest: &run.Manifest{}}).(registerChecker)
+		for i, o := range ops {
+			o.ID = int64(i + 1)
+			o.Outcome = history.Fail
+			o.Value = new("v")
+			k.Add(&o)
+		}
+		var got []history.Kind
+		for _, o := range k.All() {
+			got = append(got, o.Kind)
+		}
+		k.Close()
+		checkSame(t, workload, got, want)
+	}
+}
+
+func TestCheckVerdictFollowsFindingAndItsEvidence(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		finding    checker.Finding
+		want       run.Verdict
+		wantReason run.Reason
+	}{
+		{"it held", checker.Finding{Verdict: checker.OK, Evidence: checker.Evidence{N: 1}}, run.Pass, ""},
+		{"no evidence", checker.Finding{Verdict: checker.OK}, run.NotChecked, run.NothingSeen},
+		{"a main check", checker.Finding{Verdict: checker.OK, Main: true}, run.Inconclusive, run.NothingSeen},
+		{"undecided", checker.Finding{Verdict: checker.Unknown}, run.Inconclusive, run.Undecided},
+		{"violated", checker.Finding{Verdict: checker.Illegal}, run.Violation, run.CheckFailed},
+		{"a loss", checker.Finding{Name: checker.Durable, Verdict: checker.Illegal}, run.Violation, run.WriteLost},
+	} {
+		got := checkFromFinding(tt.finding)
+		checkSame(t, tt.name, got.Verdict, tt.want)
+		checkSame(t, tt.name, got.Reason, tt.wantReason)
+	}
+}
+
+func TestViolatedCheckListsItsConflictsStepByStep(t *testing.T) {
+	found := checker.Finding{Name: "serializable", Verdict: checker.Illegal, Conflicts: []checker.Conflict{
+		{
+			Label: "write skew", Text: "first", Ops: []int64{1, 2}, At: 2 * s, Anomaly: "G2-item",
+			Steps: []checker.Step{{Op: 1, At: s, Text: "T1 read x"}}, Cycle: []checker.Dependency{{Name: "T1"}},
+		},
+		{Label: "lost update", Text: "second", Ops: []int64{3}},
+	}}
+	for timed, step := range map[bool]string{true: "        1s  T1 read x (op 1)", false: "  T1 read x (op 1)"} {
+		checkSame(t, fmt.Sprint("timed: ", timed), convertFinding(found, timed), run.Check{
+			Name: "serializable", Verdict: run.Violation, Reason: run.CheckFailed, Ops: []int64{1, 2},
+			Output: []string{step, "lost update: second"},
+			Violations: []run.Conflict{
+				{
+					Label: "write skew", Text: "first", Ops: []int64{1, 2}, At: 2 * s, Anomaly: "G2-item",
+					Arrows: []string{"T1 read x (op 1)"}, Steps: []run.ConflictStep{{Op: 1, At: s, Text: "T1 read x"}},
+					Cycle: []run.Dependency{{Name: "T1"}}, Untimed: !timed,
+				},
+				{Label: "lost update", Text: "second", Ops: []int64{3}, Untimed: !timed},
+			},
+		})
 	}
 }

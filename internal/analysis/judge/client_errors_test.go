@@ -31,3 +31,36 @@ func TestErrorTallyGroupsAndRanksClientErrors(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestNumbersInErrorTextBecomePlaceholders(t *testing.T) {
+	for text, want := range map[string]string{
+		"n0 and n9":     "n# and n#",
+		"/10:":          "/#:", // the characters next to the digits in ASCII
+		"after 1.25s":   "after #s",
+		"code 5. Retry": "code #. Retry",
+		"code 5.":       "code #.",
+		"1-2":           "#-#",
+	} {
+		checkSame(t, text, string(appendWithoutNumbers(nil, text)), want)
+	}
+}
+
+func TestErrorTallyIgnoresEmptyErrorsAndRanksByCount(t *testing.T) {
+	var all errorTally
+	for _, text := range []string{"", "busy", "no leader", "no leader"} {
+		all.add(&history.Op{Outcome: history.Fail, Error: text})
+	}
+	checkSame(t, "errors", all.mostCommon(), []run.ClientError{
+		{Outcome: "fail", Text: "no leader", Count: 2},
+		{Outcome: "fail", Text: "busy", Count: 1},
+	})
+}
+
+func TestErrorTallyStopsGrowingAtItsLimit(t *testing.T) {
+	var all errorTally
+	for i := range maxErrorTexts + 1 {
+		// The texts differ in a letter, because numbers are ignored.
+		all.add(&history.Op{Outcome: history.Fail, Error: string('a' + rune(i))})
+	}
+	checkSame(t, "distinct errors", len(all.byText), maxErrorTexts)
+}

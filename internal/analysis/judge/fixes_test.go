@@ -1,10 +1,13 @@
 package judge
 
 import (
+	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -80,4 +83,182 @@ func TestUnverifiedFixMakesRunInconclusive(t *testing.T) {
 			t.Errorf("%s: %+v", tt.name, f)
 		}
 	}
+}
+
+func TestMetricCountsAsDegradedFromItsThresholdOn(t *testing.T) {
+	pace := func(p50, p99 int64, throughput float64, n int64) *run.Pace {
+		return &run.Pace{P50: p50, P99: p99, Throughput: throughput, N: n}
+	}
+	healthy := pace(10, 20, 10, 500)
+	for _, tt := range []struct {
+		name         string
+		before, slow *run.Pace
+		want         string
+	}{
+		{"p50 at its factor", healthy, pace(13, 20, 10, minOpsForP50), "p50"},
+		{"too few operations for p50", healthy, pace(13, 20, 10, minOpsForP50-1), ""},
+		{"p99 at its factor", healthy, pace(12, 30, 10, minOpsForP99), "p99"},
+		{"too few operations for p99", healthy, pace(12, 30, 10, minOpsForP99-1), ""},
+		{"throughput at its factor", healthy, pace(12, 29, 9, 500), "throughput"},
+		{"no baseline", nil, pace(13, 30, 9, 500), ""},
+		{"no time before the fix", healthy, nil, ""},
+	} {
+		lost, _ := regainedFraction(tt.before, tt.slow, healthy)
+		checkSame(t, tt.name, lost, tt.want)
+	}
+}
+
+func TestFixResultComesFromEventsOfThatFix(t *testing.T) {
+	rec := newBareRecord(t)
+	rec.plan.Fixes = []plan.Fix{
+		{ID: "fix1", Kind: plan.LeaderMove, At: time.Second},
+		{ID: "fix2", Kind: "load.thin", At: 9 * time.Second},
+	}
+	rec.events = []run.Event{
+		{T: 3 * s, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{Began: 2 * s})},
+		{
+			T: 4 * s, Type: run.FixMeasured, Fix: "fix1", Nodes: []string{"n2"}, Bit: run.BitYes, Text: "n1 leads",
+			Measured: map[string]any{"term": 3},
+		},
+	}
+	checkSame(t, "fixes", rec.fixResults(nil), []run.Fix{
+		{
+			ID: "fix1", Kind: plan.LeaderMove, At: 2 * s, Done: 3 * s, Nodes: []string{"n2"}, TookHold: run.BitYes,
+			Why: "n1 leads", Requested: map[string]any{}, Measured: map[string]any{"term": 3},
+		},
+		{
+			ID: "fix2", Kind: "load.thin", At: 9 * s, Nodes: []string{}, TookHold: run.BitUnmeasured,
+			Why: "the run ended first", Requested: map[string]any{}, Measured: map[string]any{},
+		},
+	})
+}
+
+func TestFixEffectComparesPeriodsBetweenNeighbouringFixes(t *testing.T) {
+	var ops []history.Op
+	for due := int64(0); due < 20*s; due += 40 * ms {
+		ops = append(ops, ackedPut(due, due, due+ms+due/1000)) // latency grows, so that no two periods are alike
+	}
+	rec := newBareRecord(t, ops...)
+	fix := func(id string, at, done int64) run.Fix { return run.Fix{ID: id, At: at * s, Done: done * s} }
+	phases := []run.Phase{
+		{Name: "baseline", End: 2 * s},
+		{Name: "fault", Start: 2 * s, End: 8 * s},
+		{Name: "fixed", Start: 8 * s, End: 14 * s},
+		{Name: "recovery", Start: 14 * s, End: 20 * s},
+	}
+	for _, tt := range []struct {
+		name, missingPhase string
+		fixes              []run.Fix // the first is measured
+		slow, fixed        span      // in seconds
+	}{
+		{"the only fix", "", []run.Fix{fix("a", 8, 9)}, span{2, 8}, span{9, 14}},
+		{"an instant fix", "", []run.Fix{fix("a", 8, 8)}, span{2, 8}, span{8, 14}},
+		{"after another fix", "", []run.Fix{fix("a", 8, 9), fix("b", 4, 5)}, span{5, 8}, span{9, 14}},
+		{"before another fix", "", []run.Fix{fix("a", 8, 9), fix("b", 12, 13)}, span{2, 8}, span{9, 12}},
+		{"another fix follows at once", "", []run.Fix{fix("a", 8, 9), fix("b", 9, 10)}, span{2, 8}, span{9, 9}},
+		{"together with another fix", "", []run.Fix{fix("a", 8, 9), fix("b", 8, 10)}, span{2, 8}, span{9, 14}},
+		{"during the recovery", "fixed", []run.Fix{fix("a", 16, 17)}, span{14, 16}, span{17, 20}},
+		{"as the recovery starts", "fixed", []run.Fix{fix("a", 14, 15)}, span{14, 14}, span{15, 20}},
+		{"a run without a recovery", "recovery", []run.Fix{fix("a", 8, 9)}, span{2, 8}, span{9, 14}},
+		{"a run without a fault", "fault", []run.Fix{fix("a", 16, 17)}, span{}, span{}},
+		{"a run without a fixed phase", "fixed", []run.Fix{fix("a", 8, 9)}, span{}, span{}},
+		{"never applied", "", []run.Fix{fix("a", 8, 0)}, span{}, span{}},
+	} {
+		want := tt.fixes[0]
+		want.Before = rec.performanceIn(0, 2*s)
+		want.Slow = rec.performanceIn(tt.slow.start*s, tt.slow.end*s)
+		want.Fixed = rec.performanceIn(tt.fixed.start*s, tt.fixed.end*s)
+		want.Lost, want.Regained = regainedFraction(want.Before, want.Slow, want.Fixed)
+		present := slices.DeleteFunc(slices.Clone(phases), func(p run.Phase) bool { return p.Name == tt.missingPhase })
+		got := tt.fixes[0]
+		until := rec.measureFixEffect(&got, tt.fixes, present)
+		checkSame(t, tt.name, got, want)
+		checkSame(t, tt.name+": end", until, tt.fixed.end*s)
+	}
+}
+
+// newHalvedLoadRecord returns a load of 8 clients that fix1 halves at 10 s. The given numbers of operations are due
+// before and after that time, and the given number of clients sends them.
+func newHalvedLoadRecord(t *testing.T, before, after, clients int) *record {
+	t.Helper()
+	var ops []history.Op
+	for i := range before + after {
+		due := s
+		if i >= before {
+			due = 11 * s
+		}
+		o := ackedPut(due, due, due+ms)
+		o.Client = i % clients
+		ops = append(ops, o)
+	}
+	rec := newBareRecord(t, ops...)
+	rec.plan.Fixes = []plan.Fix{
+		{ID: "fix1", Kind: "load.thin", At: 10 * time.Second, Params: plan.Params{"to": 50.0}},
+		{ID: "fix2", Kind: plan.LeaderMove, At: 5 * time.Second},
+	}
+	rec.testbed.loadStart = &run.LoadStartData{}
+	rec.plan.Load = plan.Load{Clients: 8, Rate: 10, Thin: []plan.Thin{{At: 10 * time.Second, To: 0.5}}}
+	return rec
+}
+
+func TestLoadReductionIsVerifiedIfLoadFellAtLeastHalfAsFarAsRequested(t *testing.T) {
+	scheduled := func(percent float64, bit run.Bit) run.Fix {
+		why := fmt.Sprintf("%.0f %% of the full load was scheduled", percent)
+		return run.Fix{TookHold: bit, Why: why, Measured: map[string]any{"percent": percent}}
+	}
+	active := func(clients int, bit run.Bit) run.Fix {
+		why := fmt.Sprintf("%d of 8 clients stayed active", clients)
+		return run.Fix{TookHold: bit, Why: why, Measured: map[string]any{"clients": clients}}
+	}
+	tooFew := run.Fix{Why: "too few operations to verify it"}
+	doubled := []plan.LoadEntry{{Start: 10e9, End: 20e9, LoadChange: plan.LoadChange{Factor: 2}}}
+	for _, tt := range []struct {
+		name                   string
+		before, after, clients int
+		closed                 bool
+		entries                []plan.LoadEntry
+		want                   run.Fix
+	}{
+		{"halfway to the requested load", 100, 75, 8, false, nil, scheduled(75, run.BitYes)},
+		{"less than halfway", 100, 76, 8, false, nil, scheduled(76, run.BitNo)},
+		{"a load entry doubles the full load", 100, 100, 8, false, doubled, scheduled(50, run.BitYes)},
+		{"too few operations before", 99, 50, 8, false, nil, tooFew},
+		{"no operation afterwards", 100, 0, 8, false, nil, tooFew},
+		{"half of a closed loop's clients", 100, 100, 4, true, nil, active(4, run.BitYes)},
+		{"one client more", 100, 100, 5, true, nil, active(5, run.BitNo)},
+	} {
+		rec := newHalvedLoadRecord(t, tt.before, tt.after, tt.clients)
+		rec.plan.Load.Closed = tt.closed
+		rec.plan.Load.Entries = tt.entries
+		got := run.Fix{ID: "fix1", Kind: "load.thin", Done: 10 * s}
+		rec.verifyLoadReduction(&got, 20*s)
+		checkSame(t, tt.name, run.Fix{TookHold: got.TookHold, Why: got.Why, Measured: got.Measured}, tt.want)
+	}
+}
+
+func TestCountsOfPeriodIncludeItsStartButNotItsEnd(t *testing.T) {
+	for call, want := range map[int64]int{9: 0, 10: 1, 19: 1, 20: 0} {
+		rec := newBareRecord(t, ackedPut(call, call, 30))
+		checkSame(t, fmt.Sprint("operations due at ", call), rec.countDue(10, 20), want)
+		checkSame(t, fmt.Sprint("clients that call at ", call), rec.countActiveClients(10, 20), want)
+	}
+}
+
+func TestClientThatContinuesUnderNewIDCountsOnce(t *testing.T) {
+	for outcome, want := range map[history.Outcome]int{history.OK: 2, history.Fail: 2, history.Unknown: 1} {
+		next := ackedPut(3, 3, 4)
+		next.Client = 1
+		rec := newBareRecord(t, punctualOp(history.Put, outcome, 1, 2), next)
+		checkSame(t, string(outcome), rec.countActiveClients(0, 10), want)
+	}
+}
+
+func TestUnverifiedFixIsReportedWithItsCause(t *testing.T) {
+	fix := run.Fix{ID: "fix1", Kind: plan.LeaderMove, TookHold: run.BitUnmeasured}
+	checkSame(t, "unmeasured", unverifiedFixFinding(&fix),
+		finding{run.FixNotSeen, "a fix could not be verified: fix1 leader.move"})
+	fix.TookHold = run.BitNo
+	fix.Why = "n2 still leads"
+	checkSame(t, "without effect", unverifiedFixFinding(&fix),
+		finding{run.FixNotSeen, "a fix had no effect: fix1 leader.move: n2 still leads"})
 }

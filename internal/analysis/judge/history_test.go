@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/checker"
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/historyformat"
 	"brownout/internal/plan"
@@ -63,5 +64,119 @@ func TestEveryCheckIsKnownToExpectationParserAndDoesNotPassOnEmptyHistory(t *tes
 				t.Errorf("%s: %+v passes on an empty history, or is not in expect.ChecksOf", workload, c)
 			}
 		}
+	}
+}
+
+// ednOp returns the two lines of a successful operation in a Jepsen history. If at is 0, the lines have no times.
+func ednOp(at int, f, requested, replied string) string {
+	line := func(kind, value string, time int) string {
+		if at == 0 {
+			return fmt.Sprintf("{:process 1 :type :%s :f :%s :value %s}\n", kind, f, value)
+		}
+		return fmt.Sprintf("{:process 1 :type :%s :f :%s :value %s :time %d}\n", kind, f, value, time)
+	}
+	return line("invoke", requested, at) + line("ok", replied, at+1)
+}
+
+func mustCheckHistory(t *testing.T, file string, format historyformat.Options, assume Assumptions) run.Consistency {
+	t.Helper()
+	c, err := History(t.Context(), strings.NewReader(file), format, Options{Assume: assume})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestViolationHasWeakerLevelsOnlyIfHistoryHasTimes(t *testing.T) {
+	type summary struct {
+		Format                   string
+		Untimed, UntimedConflict bool
+		StaleReads               []int // for each level
+	}
+	staleRead := func(step int) string {
+		return ednOp(step, "write", "1", "1") + ednOp(2*step, "write", "2", "2") + ednOp(3*step, "read", "nil", "1")
+	}
+	own := opLine(1, "put", `"value":"v1"`) + opLine(2, "put", `"value":"v2"`) + opLine(3, "get", `"result":"v1"`)
+	for file, want := range map[string]summary{
+		own:           {"brownout", false, false, []int{1}},
+		staleRead(10): {"edn", false, false, []int{1}},
+		staleRead(0):  {"edn", true, true, nil},
+	} {
+		c := mustCheckHistory(t, file, historyformat.Options{}, Assumptions{})
+		got := summary{Format: c.Format, Untimed: c.Untimed, UntimedConflict: c.Violations[0].Untimed}
+		for _, level := range c.Levels {
+			got.StaleReads = append(got.StaleReads, level.Stale)
+		}
+		checkSame(t, file, got, want)
+	}
+}
+
+func TestLinearizableHistoryCountsRangeAndNilReadsAndHasNoWeakerLevels(t *testing.T) {
+	file := opLine(1, "put", `"value":"v1"`) + opLine(2, "get", `"result":"v1"`) + failedRangeLine(3)
+	c := mustCheckHistory(t, file, historyformat.Options{}, Assumptions{})
+	checkSame(t, "operations", c.Ops, 3)
+	checkSame(t, "levels", c.Levels, nil)
+
+	file = ednOp(0, "read", "nil", "nil") + ednOp(0, "write", "1", "1")
+	checkSame(t, "reads of nil", mustCheckHistory(t, file, historyformat.Options{}, Assumptions{}).NilReads, 1)
+}
+
+func TestInitFlagIsSuggestedOnlyForUnwrittenValueOfForeignRegister(t *testing.T) {
+	unwritten := ednOp(0, "write", "1", "1") + ednOp(0, "read", "nil", "7")
+	stale := ednOp(0, "write", "1", "1") + ednOp(0, "write", "2", "2") + ednOp(0, "read", "nil", "1")
+	list := ednOp(0, "append", "1", "1") + ednOp(0, "read", "nil", "[1 7]")
+	own := opLine(1, "get", `"result":"v7"`)
+	for _, tt := range []struct {
+		name, file string
+		format     historyformat.Options
+		want       []string
+	}{
+		{"an unwritten value", unwritten, historyformat.Options{}, []string{
+			"if that was the initial value, set it with --init",
+		}},
+		{"the initial value is known", unwritten, historyformat.Options{Init: new("3")}, nil},
+		{"a stale read", stale, historyformat.Options{}, nil},
+		{"a list", list, historyformat.Options{}, nil},
+		{"brownout's format", own, historyformat.Options{Model: historyformat.CASRegister}, nil},
+	} {
+		checkSame(t, tt.name, mustCheckHistory(t, tt.file, tt.format, Assumptions{}).Violations[0].Context, tt.want)
+	}
+}
+
+func TestConflictOfMutexHistorySpeaksOfLock(t *testing.T) {
+	file := ednOp(0, "acquire", "nil", "nil") + ednOp(0, "acquire", "nil", "nil")
+	text := mustCheckHistory(t, file, historyformat.Options{}, Assumptions{}).Violations[0].Text
+	if !strings.Contains(text, "the lock") {
+		t.Errorf("%q does not mention the lock", text)
+	}
+}
+
+func TestOverdraftViolatesBankHistoryUnlessAssumed(t *testing.T) {
+	file := ednOp(0, "read", "nil", "{0 5 1 5}") + ednOp(0, "read", "nil", "{0 -1 1 11}")
+	format := historyformat.Options{Model: historyformat.Bank}
+	checkSame(t, "by default", ConsistencyVerdict(mustCheckHistory(t, file, format, Assumptions{})), run.Violation)
+	assume, err := ParseAssumptions([]string{"negative-balances"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkSame(t, "assumed", ConsistencyVerdict(mustCheckHistory(t, file, format, assume)), run.Pass)
+}
+
+func TestHistoryPassesOnlyIfAllOfItsChecksDo(t *testing.T) {
+	const ok = string(checker.OK)
+	other := func(v run.Verdict) []run.Check { return []run.Check{{Verdict: v}} }
+	for _, tt := range []struct {
+		name string
+		c    run.Consistency
+		want run.Verdict
+	}{
+		{"linearizable", run.Consistency{Verdict: ok, Checks: other(run.NotChecked)}, run.Pass},
+		{"with a reservation", run.Consistency{Verdict: ok, Why: "no reads"}, run.Inconclusive},
+		{"undecided", run.Consistency{Verdict: string(checker.Unknown)}, run.Inconclusive},
+		{"another check is undecided", run.Consistency{Verdict: ok, Checks: other(run.Inconclusive)}, run.Inconclusive},
+		{"another check is violated", run.Consistency{Checks: other(run.Violation)}, run.Violation},
+		{"not linearizable", run.Consistency{Verdict: string(checker.Illegal)}, run.Violation},
+	} {
+		checkSame(t, tt.name, ConsistencyVerdict(tt.c), tt.want)
 	}
 }

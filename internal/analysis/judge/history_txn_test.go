@@ -1,12 +1,15 @@
 package judge
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 
+	"brownout/checker"
 	"brownout/checker/txn"
 	"brownout/internal/analysis/historyformat"
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -37,4 +40,91 @@ func TestTransactionHistoryIsCheckedAtRequestedIsolationLevel(t *testing.T) {
 			t.Errorf("%s: verdict %s, want a violation: %t", tt.name, got, tt.wantViolation)
 		}
 	}
+}
+
+func TestTransactionsCannotBeMixedWithOtherOperations(t *testing.T) {
+	query := func(at int) string {
+		return opLine(at, "query", `"data":{"request":{"steps":[{"op":"read","key":"x"}]},"reply":{"reads":[[]]}}`)
+	}
+	put := func(at int) string { return opLine(at, "put", fmt.Sprintf(`"value":"v%d"`, at)) }
+	mixed := func(line int, kind string) string {
+		const why = "transact and query need model list-append, which has no other kind"
+		return fmt.Sprintf("line %d: kind %q: %s", line, kind, why)
+	}
+	for _, tt := range []struct {
+		name, file string
+		model      historyformat.Model
+		want       string
+	}{
+		{"puts after a query", query(1) + put(2) + put(3), "", mixed(2, "put")},
+		{"a query after a put", put(1) + query(2), "", mixed(2, "query")},
+		{"a put in model list-append", put(1), historyformat.ListAppend, mixed(1, "put")},
+		{"a query in model kv", query(1), historyformat.KV, mixed(1, "query")},
+	} {
+		_, err := History(t.Context(), strings.NewReader(tt.file), historyformat.Options{Model: tt.model}, Options{})
+		checkSame(t, tt.name, fmt.Sprint(err), tt.want)
+	}
+}
+
+func TestIsolationFlagIsRejectedForHistoryOfOtherOperations(t *testing.T) {
+	own := &historyformat.OwnCheck{}
+	for _, tt := range []struct {
+		name      string
+		numOps    int
+		history   historyformat.History
+		wantError bool
+	}{
+		{"an empty file", 0, historyformat.History{}, false},
+		{"brownout's format", 1, historyformat.History{}, true},
+		{"a foreign register", 0, historyformat.History{Ops: make([]history.Op, 1)}, true},
+		{"a bank", 0, historyformat.History{Model: historyformat.Bank, Own: own}, true},
+		{"foreign transactions", 0, historyformat.History{Model: historyformat.ListAppend, Own: own}, false},
+	} {
+		f := &txnHistoryFile{format: historyformat.Options{Isolation: txn.Serializable}, numOps: tt.numOps}
+		checkSame(t, tt.name, f.finish(&tt.history) != nil, tt.wantError)
+	}
+}
+
+func TestDedicatedCheckSuggestsFlagThatMayHelp(t *testing.T) {
+	violated := func(label string) checker.Finding {
+		return checker.Finding{Verdict: checker.Illegal, Why: "why", Conflicts: []checker.Conflict{{Label: label}}}
+	}
+	undecided := checker.Finding{Verdict: checker.Unknown, Why: "why"}
+	for _, tt := range []struct {
+		name       string
+		model      historyformat.Model
+		finding    checker.Finding
+		wantWhy    string
+		wantOutput []string
+	}{
+		{"an overdraft", historyformat.Bank, violated("negative balance"), "why", []string{
+			"if transfers may overdraw an account, add --assume negative-balances",
+		}},
+		{"another violation", historyformat.Bank, violated("wrong total"), "why", nil},
+		{"an unknown total", historyformat.Bank, undecided, "why; set it with --init", nil},
+		{"an undecided set", historyformat.Set, undecided, "why", nil},
+	} {
+		findings := func(context.Context) ([]checker.Finding, error) { return []checker.Finding{tt.finding}, nil }
+		c, err := checkWithOwnChecker(t.Context(), &historyformat.History{
+			Format: historyformat.EDN, Model: tt.model, Untimed: true,
+			Own: &historyformat.OwnCheck{Ops: 5, Keys: 2, Findings: findings},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		checkSame(t, tt.name, c.Checks[0].Output, tt.wantOutput)
+		checkSame(t, tt.name, c, run.Consistency{
+			Format: "edn", Model: string(tt.model), Untimed: true, Ops: 5, Keys: 2, Verdict: string(tt.finding.Verdict),
+			Why: tt.wantWhy, Violations: []run.Conflict{}, Checks: c.Checks,
+		})
+	}
+}
+
+func TestInvalidOperationOfDedicatedCheckIsReportedWithItsLine(t *testing.T) {
+	findings := func(context.Context) ([]checker.Finding, error) {
+		return nil, &checker.InvalidError{Index: 1, Why: "no steps"}
+	}
+	h := historyformat.History{Lines: []int{3, 7}, Own: &historyformat.OwnCheck{Findings: findings}}
+	_, err := checkWithOwnChecker(t.Context(), &h)
+	checkSame(t, "error", fmt.Sprint(err), "line 7: no steps")
 }

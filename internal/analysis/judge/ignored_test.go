@@ -24,3 +24,35 @@ func TestFailedStartListsIgnoredComposeKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestIgnoredComposeKeysAreListedOnlyForFailureAtStart(t *testing.T) {
+	const cause = "failed; possible cause: brownout ignores "
+	for _, tt := range []struct {
+		name       string
+		stage      run.Stage
+		failedStep string // the node on which a setup step failed
+		app, db    []string
+		want       string
+	}{
+		{"at the start", run.AtStart, "", []string{"a"}, []string{"b"}, cause + "a of app, b of db"},
+		{"a step failed on db", run.AtStart, "n2", []string{"a"}, []string{"b"}, cause + "b of db, a of app"},
+		{
+			"as many keys as are listed", run.AtStart, "",
+			[]string{"a", "b", "c", "d"},
+			nil, cause + "a of app, b of app, c of app, d of app",
+		},
+		{"no ignored keys", run.AtStart, "", nil, nil, "failed"},
+		{"after the run", run.AtReady, "", []string{"a"}, nil, "failed"},
+	} {
+		rec := &record{events: []run.Event{{Type: run.StepFailed, Node: tt.failedStep}}}
+		rec.testbed.storeFailure = &run.FailureData{Stage: tt.stage}
+		rec.nodes = plan.Layout{{Name: "n1", Group: "app"}, {Name: "n2", Group: "db"}}
+		rec.plan.Target.Groups = []plan.Group{
+			{Name: "built-in"},
+			{Name: "plain", Program: &plan.Program{}},
+			{Name: "app", Program: &plan.Program{Container: &plan.Container{Service: "app", Ignored: tt.app}}},
+			{Name: "db", Program: &plan.Program{Container: &plan.Container{Service: "db", Ignored: tt.db}}},
+		}
+		checkSame(t, tt.name, rec.withIgnoredComposeKeys(finding{run.HostBusy, "failed"}).why, tt.want)
+	}
+}

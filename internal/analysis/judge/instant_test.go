@@ -3,6 +3,7 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -24,5 +25,25 @@ func TestNextOperationCountsAsOverlappingInstantaneousFault(t *testing.T) {
 		if res := mustJudge(t, st.files(t)); (res.Faults[0].Overlap > 0) != tt.wantOverlap {
 			t.Errorf("%+v: %d operations met it: %s", tt, res.Faults[0].Overlap, res.Why)
 		}
+	}
+}
+
+func TestInstantaneousFaultTakesOutcomeOfNextOperation(t *testing.T) {
+	for _, tt := range []struct {
+		name                      string
+		provider                  string
+		overlap                   int
+		next                      history.Op
+		wantOverlap, wantAnswered int
+	}{
+		{"a success at the fault's end", "wire", 0, ackedPut(5, 5, 6), 1, 1},
+		{"a failure", "wire", 0, punctualOp(history.Put, history.Fail, 6, 7), 1, 0},
+		{"only an earlier operation", "wire", 0, ackedPut(4, 4, 6), 0, 0},
+		{"operations were in flight", "wire", 3, ackedPut(6, 6, 7), 3, 0},
+		{"the fault was never injected", "", 0, ackedPut(6, 6, 7), 0, 0},
+	} {
+		faults := []run.Fault{{Kind: "net.reset", Provider: tt.provider, End: 5, Overlap: tt.overlap}}
+		newBareRecord(t, tt.next).countInstantFaultOverlaps(faults)
+		checkSame(t, tt.name, []int{faults[0].Overlap, faults[0].Answered}, []int{tt.wantOverlap, tt.wantAnswered})
 	}
 }

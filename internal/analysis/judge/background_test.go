@@ -1,0 +1,35 @@
+package judge
+
+import (
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestEachBackgroundVisitsWatcherOperationsAndDerivedDeliveries(t *testing.T) {
+	file := opLine(1, "watch", `"phase":"background","data":{"request":{"from":1,"watcher":"live"}}`) +
+		opLine(2, "put", `"value":"v1","data":{"reply":{"revision":1}}`) +
+		opLine(3, "poll", `"phase":"background","data":{"reply":{"events":[{"key":"k1","value":"v1","revision":1}]}}`)
+	// The workload has another checker if linearizability is expected.
+	for _, text := range []string{"linearizable", "errors = 0"} {
+		st := newHealthyRun()
+		st.plan.Load.Kind = "watch"
+		st.plan.Load.Settings = map[string]string{"watchers": "1"}
+		st.setExpectations(text)
+		files := st.files(t)
+		files[run.HistoryFile].Data = []byte(file)
+		var got []history.Kind
+		if err := EachBackground(t.Context(), files, func(o *history.Op) { got = append(got, o.Kind) }); err != nil {
+			t.Fatal(err)
+		}
+		checkSame(t, text, got, []history.Kind{history.Watch, history.Poll, history.Delivery})
+	}
+}
+
+func TestEachBackgroundReturnsErrorForEmptyDirectory(t *testing.T) {
+	if err := EachBackground(t.Context(), fstest.MapFS{}, func(*history.Op) {}); err == nil {
+		t.Error("no error")
+	}
+}

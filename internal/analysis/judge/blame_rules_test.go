@@ -1,0 +1,350 @@
+package judge
+
+import (
+	"slices"
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestOnlyFirstUnexpectedExitMakesAFailedNode(t *testing.T) {
+	exit := func(at int64, node string, expected bool) run.Event {
+		data := run.Pack(run.ExitData{Expected: expected, Cause: "exit code 2", LogError: "panic"})
+		return run.Event{T: at, Type: run.NodeExited, Node: node, Data: data}
+	}
+	rec := &record{events: []run.Event{
+		exit(1, "n1", true), exit(2, "n2", false), exit(3, "n2", false), exit(4, "n3", false),
+		{T: 5, Type: run.TestbedFailed},
+		{T: 6, Type: run.Note, Kind: run.Unsettled},
+	}}
+	rec.readStoreAndNodeFailures(fstest.MapFS{})
+	checkSame(t, "nodes", rec.failedNodes, []run.FailedNode{
+		{Node: "n2", State: "exited unexpectedly: exit code 2", FirstError: "panic", Exited: 2},
+		{Node: "n3", State: "exited unexpectedly: exit code 2", FirstError: "panic", Exited: 4},
+	})
+	checkSame(t, "store failure", rec.testbed.storeFailure, nil)
+}
+
+func schedWaitSample(node string, at, waited int64) run.Sample {
+	values := map[string]float64{run.SchedWait: float64(waited)}
+	return run.Sample{T: at, Node: node, Source: run.SchedSource, Values: values}
+}
+
+func TestLegacyFailureUsesHostMeasurementsFromEndOfLoad(t *testing.T) {
+	rec := &record{events: []run.Event{{T: 12 * s, Type: run.LoadEnded}}}
+	wait := run.Still{Start: 12 * s, End: 27 * s}
+	checkSame(t, "no measurements", rec.convertLegacyFailure(fstest.MapFS{}, run.Event{T: 27 * s}),
+		&run.FailureData{Still: wait, Stage: run.AtReady})
+
+	rec.testbed.hostPhases = []hostPhaseData{
+		{"fault", run.HostData{ForeignCPU: new(0.9)}},
+		{"recovery", run.HostData{ForeignCPU: new(0.1), StolenCPU: new(0.2), DiskStalled: new(0.3)}},
+	}
+	files := telemetryOf(t, schedWaitSample("n1", 8*s, 0), schedWaitSample("n1", 12*s, s))
+	checkSame(t, "measurements", rec.convertLegacyFailure(files, run.Event{T: 27 * s, Node: "n1", Text: "is down"}),
+		&run.FailureData{
+			Still: wait, Stage: run.AtReady, ForeignCPU: 0.1, StolenCPU: 0.2, DiskStalled: 0.3, CPUWait: new(0.25),
+			Nodes: []run.FailedNode{{Node: "n1", State: "is down"}},
+		})
+}
+
+func TestCPUWaitShareIsThatOfWorstNodeWithTwoSamples(t *testing.T) {
+	first := schedWaitSample("n1", s, s)
+	otherSource := schedWaitSample("n1", 2*s, 2*s)
+	otherSource.Source = run.RuntimeSource
+	otherValue := run.Sample{T: 2 * s, Node: "n1", Source: run.SchedSource, Values: map[string]float64{"other": 1}}
+	for _, tt := range []struct {
+		name string
+		more []run.Sample
+		want *float64
+	}{
+		{"a second sample", []run.Sample{schedWaitSample("n1", 5*s, 2*s)}, new(0.25)},
+		{"a second sample at the same time", []run.Sample{first}, nil},
+		{"a sample of another source", []run.Sample{otherSource}, nil},
+		{"a sample without the wait", []run.Sample{otherValue}, nil},
+		{
+			"a worse node",
+			[]run.Sample{schedWaitSample("n2", s, 0), schedWaitSample("n1", 5*s, 2*s), schedWaitSample("n2", 5*s, 2*s)},
+			new(0.5),
+		},
+	} {
+		files := telemetryOf(t, append([]run.Sample{first}, tt.more...)...)
+		checkSame(t, tt.name, maxCPUWaitShare(files, s), tt.want)
+	}
+}
+
+func TestConfirmedStoreFailureAddsItsNodesOnce(t *testing.T) {
+	exited := run.FailedNode{Node: "n1", State: "exited"}
+	failure := &run.FailureData{Stage: run.AtReady, Nodes: []run.FailedNode{{Node: "n1"}, {Node: "n2"}}}
+	rec := &record{failedNodes: []run.FailedNode{exited}, testbed: testbedEvents{storeFailure: failure}}
+	rec.confirmStoreFailure(nil)
+	checkSame(t, "confirmed failure", rec.testbed.storeFailure, failure)
+	checkSame(t, "nodes of a confirmed failure", rec.failedNodes, []run.FailedNode{exited, {Node: "n2"}})
+
+	failure.Stage = run.AtReads // no read ever succeeded
+	rec = &record{testbed: testbedEvents{storeFailure: failure}}
+	rec.confirmStoreFailure(nil)
+	checkSame(t, "discarded failure", rec.testbed.storeFailure, nil)
+	checkSame(t, "nodes of a discarded failure", rec.failedNodes, nil)
+}
+
+func TestFailureToWriteCountsOnlyIfWritesWorkedBeforeButNotAfterLastFault(t *testing.T) {
+	faults := []run.Fault{{Start: 2, End: 5}}
+	before := ackedPut(0, 0, 1)
+	for _, tt := range []struct {
+		name, workload string
+		faults         []run.Fault
+		ops            []history.Op
+		want           bool
+	}{
+		{"a write only before", "", faults, []history.Op{before}, true},
+		{"a write after", "", faults, []history.Op{before, ackedPut(6, 6, 7)}, false},
+		{"a write sent as the fault ends", "", faults, []history.Op{before, ackedPut(5, 5, 7)}, true},
+		{"a read after", "", faults, []history.Op{before, punctualOp(history.Get, history.OK, 6, 7)}, true},
+		{"no write ever", "", faults, nil, false},
+		{"no fault", "", nil, []history.Op{before}, false},
+		{"an HTTP load", plan.HTTPKind, nil, nil, true},
+	} {
+		rec := newBareRecord(t, tt.ops...)
+		rec.plan.Load.Kind = tt.workload
+		checkSame(t, tt.name, rec.isRecoveryFailure(run.AtWrites, tt.faults), tt.want)
+	}
+}
+
+func TestStoreFailureIsInconclusiveIfRunOrClientBroke(t *testing.T) {
+	failed := finding{run.NeverReady, "the store did not start"}
+	exited := string(history.ClientExited)
+	crashed := clientCrashes{count: 1, firstText: "first crash", firstKind: history.ClientExited}
+	for _, tt := range []struct {
+		name                         string
+		failure                      *run.FailureData
+		runProblem                   finding
+		crashes                      clientCrashes
+		wantFailed, wantInconclusive finding
+		wantNodes                    int
+	}{
+		{name: "no failure", runProblem: finding{run.WasInterrupted, "interrupted"}, wantNodes: 1},
+		{name: "no excuse", failure: &run.FailureData{Stage: run.AtStart}, wantFailed: failed, wantNodes: 1},
+		{
+			name: "an interrupt", failure: &run.FailureData{}, runProblem: finding{run.WasInterrupted, "interrupted"},
+			wantInconclusive: finding{run.WasInterrupted, "interrupted"}, wantNodes: 1,
+		},
+		{
+			name: "the probe's client exited", failure: &run.FailureData{RequestError: exited},
+			wantInconclusive: finding{run.ClientBroken, exited},
+		},
+		{
+			name: "the client exited earlier too", failure: &run.FailureData{RequestError: exited}, crashes: crashed,
+			wantInconclusive: finding{run.ClientBroken, "first crash (1 of 9 requests ended that way)"},
+		},
+		{
+			name: "the nodes make progress", failure: &run.FailureData{Stage: run.AtStart, Advancing: true},
+			wantInconclusive: finding{run.TooLittle, failed.why + "; but it was still catching up"}, wantNodes: 1,
+		},
+	} {
+		j := &judgement{rec: &record{}, res: &run.Result{FailedNodes: []run.FailedNode{{Node: "n1"}}}}
+		j.rec.testbed.storeFailure = tt.failure
+		j.rec.history = historySummary{numOps: 9, clientCrashes: tt.crashes}
+		gotFailed, gotInconclusive := j.judgeStoreFailure(tt.runProblem)
+		checkSame(t, tt.name, []finding{gotFailed, gotInconclusive}, []finding{tt.wantFailed, tt.wantInconclusive})
+		checkSame(t, tt.name+": failed nodes", len(j.res.FailedNodes), tt.wantNodes)
+	}
+}
+
+func TestFailureMessageNamesLastFaultAndWait(t *testing.T) {
+	faults := []run.Fault{{ID: "f1", Kind: "net.loss", End: 8 * s}}
+	for _, tt := range []struct {
+		stage  run.Stage
+		faults []run.Fault
+		want   finding
+	}{
+		{run.AtStart, faults, finding{run.NeverReady, "the store did not start"}},
+		{
+			run.AtReady, faults,
+			finding{run.NotRecovered, "the store did not recover within 19s after f1 net.loss was healed"},
+		},
+		{run.AtReady, nil, finding{
+			run.NotRecovered,
+			"the store did not recover within 15s after the load ended, although no fault was injected",
+		}},
+	} {
+		j := &judgement{res: &run.Result{Faults: tt.faults}}
+		got := j.describeFailure(&run.FailureData{Still: run.Still{Start: 12 * s, End: 27 * s}, Stage: tt.stage})
+		checkSame(t, string(tt.stage), got, tt.want)
+	}
+}
+
+func TestFailureMessageNamesFailedNodesAndFirstError(t *testing.T) {
+	const failed = "the store did not start"
+	down := run.FailedNode{Node: "n1", State: "is down"}
+	rivals := []run.FailedNode{{Node: "n1", State: run.ClaimsLeadership}, {Node: "n2", State: run.ClaimsLeadership}}
+	for _, tt := range []struct {
+		nodes     []run.FailedNode
+		contested int64
+		want      string
+	}{
+		{[]run.FailedNode{down}, 0, failed + ": n1 is down"},
+		{[]run.FailedNode{down, {Node: "n2"}, {Node: "n3"}}, 0, failed + ": n1 is down (also failed: n2 and n3)"},
+		{
+			[]run.FailedNode{{Node: "n1", State: "is down", Log: "n1.log"}},
+			0, failed + ": n1 is down; no error found in n1.log",
+		},
+		{
+			[]run.FailedNode{{Node: "n1", State: "is down", Log: "n1.log", FirstError: "panic"}},
+			0, failed + ": n1 is down; first error in n1.log: panic",
+		},
+		{rivals, 0, "n1 and n2 both claim to be the leader; " + failed},
+		{rivals, 3 * s, "n1 and n2 both claim to be the leader, since 3s; " + failed},
+	} {
+		j := &judgement{res: &run.Result{}}
+		got := j.describeFailure(&run.FailureData{Stage: run.AtStart, Nodes: tt.nodes, Contested: tt.contested})
+		checkSame(t, "message", got, finding{run.NeverReady, tt.want})
+	}
+}
+
+func TestDamagedFilesExcuseOnlyTheDamagedNodeForNotBeingReady(t *testing.T) {
+	excuse := finding{run.FaultNotHealed, "f1 damaged the files of n1, and a store may refuse to run on damaged data"}
+	for _, tt := range []struct {
+		name, kind, node string
+		stage            run.Stage
+		want             finding
+	}{
+		{"the damaged node is not ready", plan.DiskDamage, "n1", run.AtReady, excuse},
+		{"another fault", "disk.delay", "n1", run.AtReady, finding{}},
+		{"another node", plan.DiskDamage, "n2", run.AtReady, finding{}},
+		{"the node does not catch up", plan.DiskDamage, "n1", run.AtCatchUp, finding{}},
+	} {
+		j := &judgement{res: &run.Result{Faults: []run.Fault{{ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}}}}}
+		got := j.damagedFilesExcuse(&run.FailureData{Stage: tt.stage, Nodes: []run.FailedNode{{Node: tt.node}}})
+		checkSame(t, tt.name, got, tt.want)
+	}
+}
+
+func TestHostExcusesStoreFailureOnlyAboveLimits(t *testing.T) {
+	const overHalf = " for 51 % of that time (limit 50 %)"
+	for _, tt := range []struct {
+		name    string
+		failure run.FailureData
+		want    finding
+	}{
+		{
+			"everything at its limit",
+			run.FailureData{ForeignCPU: 0.75, Stopped: 0.5, Throttled: 0.5, StolenCPU: 0.5, DiskStalled: 0.5},
+			finding{},
+		},
+		{
+			"busy CPUs and an unknown wait",
+			run.FailureData{ForeignCPU: 0.76},
+			finding{run.HostBusy, "the host's CPUs were busy with other work for 76 % of that time (limit 75 %)"},
+		},
+		{"busy CPUs and a short wait", run.FailureData{ForeignCPU: 0.9, CPUWait: new(0.5)}, finding{}},
+		{
+			"a long wait on a quiet host",
+			run.FailureData{ForeignCPU: maxOtherProgramsCPUShare, CPUWait: new(0.51)},
+			finding{run.TestbedLate, "a node waited for a CPU" + overHalf},
+		},
+		{
+			"a long wait on a busy host",
+			run.FailureData{ForeignCPU: 0.31, CPUWait: new(0.51)},
+			finding{run.HostBusy, "a node waited for a CPU" + overHalf},
+		},
+		{"the disk", run.FailureData{DiskStalled: 0.51}, finding{run.HostBusy, "the host's disk stalled" + overHalf}},
+	} {
+		checkSame(t, tt.name, hostExcuse(&tt.failure), tt.want)
+	}
+}
+
+func TestRestartProvesHealOnlyIfNoProbeCouldVerifyIt(t *testing.T) {
+	fired := run.Event{T: s, Type: run.FaultFired, Fault: "f1"}
+	probed := run.Event{T: 3 * s, Type: run.FaultVerified, Fault: "f1"}
+	started := func(at int64, node string) run.Event { return run.Event{T: at, Type: run.NodeStarted, Node: node} }
+	earliest := s - faultTimeSlackNanos
+	for _, tt := range []struct {
+		name, kind   string
+		healed       run.Healed
+		events       []run.Event
+		wantUnhealed bool
+	}{
+		{"never injected", "net.loss", run.HealedNo, nil, false},
+		{"verified as healed", "net.loss", run.HealedYes, []run.Event{fired, probed}, false},
+		{"no restart", "process.kill", run.HealedNo, []run.Event{fired}, true},
+		{"a restart", "process.kill", run.HealedNo, []run.Event{started(earliest, "n1"), fired, probed}, false},
+		{"a start before the fault", "process.kill", run.HealedNo, []run.Event{started(earliest-1, "n1"), fired}, true},
+		{"another node restarts", "process.kill", run.HealedNo, []run.Event{fired, started(2*s, "n2")}, true},
+		{
+			"only an exit", "process.kill", run.HealedNo,
+			[]run.Event{fired, {T: s, Type: run.NodeExited, Node: "n1"}},
+			true,
+		},
+		{"a torn write", "disk.torn", run.HealedNo, []run.Event{fired, started(s, "n1"), probed}, false},
+		{"the probe still sees loss", "net.loss", run.HealedNo, []run.Event{fired, started(s, "n1"), probed}, true},
+		{"a restart and no probe", "net.loss", run.HealedNo, []run.Event{fired, started(s, "n1")}, false},
+	} {
+		fault := run.Fault{ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}, Start: s, Healed: tt.healed, Why: "no reply"}
+		j := &judgement{rec: &record{events: tt.events}, res: &run.Result{Faults: []run.Fault{fault}}}
+		var want finding
+		if tt.wantUnhealed {
+			want = finding{run.FaultNotHealed, "fault f1 " + tt.kind + " was not verified as healed: no reply"}
+		}
+		checkSame(t, tt.name, j.findUnhealedFault(), want)
+	}
+}
+
+func TestLastFaultIsTheLatestToEndOnGivenNodes(t *testing.T) {
+	faults := []run.Fault{
+		{ID: "f1", Nodes: []string{"n1"}, End: 9},
+		{ID: "f2", Nodes: []string{"n2>n3"}, End: 9},
+		{ID: "f3", Nodes: []string{"n1"}, End: 5},
+		{ID: "never injected", Nodes: []string{"n4"}},
+	}
+	checkSame(t, "a tie among all nodes", lastFault(faults, nil), &faults[1])
+	for node, want := range map[string]*run.Fault{"n1": &faults[0], "n3": &faults[1], "n4": nil} {
+		checkSame(t, node, lastFault(faults, []run.FailedNode{{Node: node}}), want)
+	}
+}
+
+func TestFaultsFromLastOneOnFailedNodeAreMarkedNotRecovered(t *testing.T) {
+	n1 := []run.FailedNode{{Node: "n1"}}
+	for _, tt := range []struct {
+		name    string
+		nodes   []run.FailedNode
+		testbed testbedEvents
+		want    []string
+	}{
+		{"no failure", nil, testbedEvents{}, nil},
+		{"a failure without nodes", nil, testbedEvents{storeFailure: &run.FailureData{}}, []string{"f4"}},
+		{"a failed node", n1, testbedEvents{}, []string{"f2", "f3", "f4"}},
+		{"a failed node without a fault", []run.FailedNode{{Node: "n3"}}, testbedEvents{}, []string{"f4"}},
+		{
+			"an exit before all faults", n1,
+			testbedEvents{firstFailure: &run.Event{Type: run.NodeExited}},
+			[]string{"f1", "f2", "f3", "f4"},
+		},
+		{
+			"an early failure of the testbed", n1,
+			testbedEvents{firstFailure: &run.Event{Type: run.TestbedFailed}},
+			[]string{"f2", "f3", "f4"},
+		},
+	} {
+		faults := []run.Fault{
+			{ID: "f1", Nodes: []string{"n2"}, Start: 1, End: 2},
+			{ID: "f2", Nodes: []string{"n2"}, Start: 3, End: 4},
+			{ID: "f3", Nodes: []string{"n1"}, Start: 4, End: 5},
+			{ID: "f4", Nodes: []string{"n2"}, Start: 6, End: 7},
+			{ID: "never injected"},
+		}
+		want := slices.Clone(faults)
+		for i := range want {
+			if slices.Contains(tt.want, want[i].ID) {
+				want[i].NotBack = true
+				want[i].Recovery = -1
+			}
+		}
+		rec := &record{failedNodes: tt.nodes, testbed: tt.testbed}
+		rec.markNotRecovered(faults)
+		checkSame(t, tt.name, faults, want)
+	}
+}

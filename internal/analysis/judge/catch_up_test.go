@@ -1,0 +1,109 @@
+package judge
+
+import (
+	"math"
+	"testing"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/run"
+)
+
+func positionSample(node string, at int64, leader, position float64) run.Sample {
+	values := map[string]float64{run.ReplicationLeader: leader, run.ReplicationPosition: position}
+	return run.Sample{T: at, Node: node, Source: run.ReplicationSource, Values: values}
+}
+
+func caughtUpAfter(node string, took int64) metric.Reading {
+	return metric.Reading{Of: node, Value: float64(took), Low: float64(took), High: float64(took)}
+}
+
+func stillBehindAfter(node string, took int64) metric.Reading {
+	return metric.Reading{Of: node, Value: float64(took), Low: float64(took), High: math.Inf(1)}
+}
+
+// faultOnN1HealedAt2s is the only fault of the tests in this file.
+var faultOnN1HealedAt2s = []metric.Fault{{Fault: run.Fault{Nodes: []string{"n1"}, Start: s, End: 2 * s}}}
+
+func TestNodeHasCaughtUpWhenItReachesLeadersPreviousPosition(t *testing.T) {
+	n1 := func(at int64, leader, position float64) run.Sample { return positionSample("n1", at, leader, position) }
+	withoutLeader := n1(4*s, 0, 10)
+	delete(withoutLeader.Values, run.ReplicationLeader)
+	otherSource := n1(3*s, 10, 10)
+	otherSource.Source = run.RuntimeSource
+	for _, tt := range []struct {
+		name    string
+		samples []run.Sample
+		want    metric.Reading
+	}{
+		{"level with the leader", []run.Sample{n1(3*s, 10, 10)}, caughtUpAfter("n1", s)},
+		{"level at the heal", []run.Sample{n1(2*s, 10, 10)}, caughtUpAfter("n1", 0)},
+		{"one sample behind", []run.Sample{n1(3*s, 10, 5), n1(4*s, 20, 10)}, caughtUpAfter("n1", 2*s)},
+		{"further behind", []run.Sample{n1(3*s, 10, 5), n1(4*s, 20, 9)}, stillBehindAfter("n1", 2*s)},
+		{"level only before the heal", []run.Sample{n1(s, 10, 10), n1(3*s, 20, 5)}, stillBehindAfter("n1", s)},
+		{"a sample without the leader", []run.Sample{n1(3*s, 10, 5), withoutLeader}, stillBehindAfter("n1", s)},
+		{
+			"a node without a fault is behind",
+			[]run.Sample{n1(3*s, 10, 10), positionSample("n2", 3*s, 10, 5)},
+			caughtUpAfter("n1", s),
+		},
+		{
+			"no sample after the heal",
+			[]run.Sample{n1(2*s, 10, 5)},
+			metric.Reading{Problem: "telemetry has no position of the leader after the heal"},
+		},
+		{
+			"only another source",
+			[]run.Sample{otherSource},
+			metric.Reading{Problem: "telemetry has no replication position of n1"},
+		},
+	} {
+		rec := &record{fsys: telemetryOf(t, tt.samples...)}
+		checkSame(t, tt.name, rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), tt.want)
+	}
+}
+
+func TestCatchUpTimeIsThatOfSlowestSelectedNode(t *testing.T) {
+	level := func(node string, at int64) run.Sample { return positionSample(node, at, 10, 10) }
+	behind := func(node string, at int64) run.Sample { return positionSample(node, at, 10, 5) }
+	for _, tt := range []struct {
+		name, nodes string
+		samples     []run.Sample
+		want        metric.Reading
+	}{
+		{"n1 is slower", "n1,n2", []run.Sample{level("n2", 3*s), level("n1", 4*s)}, caughtUpAfter("n1", 2*s)},
+		{"n2 is slower", "n1,n2", []run.Sample{level("n1", 3*s), level("n2", 4*s)}, caughtUpAfter("n2", 2*s)},
+		{"a tie", "n1,n2", []run.Sample{level("n1", 3*s), level("n2", 3*s)}, caughtUpAfter("n1", s)},
+		{"only n2 is selected", "n2", []run.Sample{level("n2", 3*s), level("n1", 4*s)}, caughtUpAfter("n2", s)},
+		{"both are behind", "n1,n2", []run.Sample{behind("n1", 3*s), behind("n2", 4*s)}, stillBehindAfter("n2", 2*s)},
+		{
+			"n1 is behind when its samples end, and n2 takes long", "n1,n2",
+			[]run.Sample{behind("n1", 3*s), level("n2", 5*s)},
+			metric.Reading{Of: "n1", Value: 1e9, Low: 3e9, High: math.Inf(1)},
+		},
+		{
+			"no node has the role", "leader",
+			[]run.Sample{level("n1", 3*s)},
+			metric.Reading{Problem: "telemetry has no replication position of these nodes after a heal"},
+		},
+	} {
+		rec := &record{fsys: telemetryOf(t, tt.samples...)}
+		checkSame(t, tt.name, rec.measureCatchUp(metric.Series{Nodes: tt.nodes}, faultOnN1HealedAt2s), tt.want)
+	}
+}
+
+func TestCorrectedCatchUpTimeExcludesStalls(t *testing.T) {
+	rec := &record{fsys: telemetryOf(t, positionSample("n1", 5*s, 10, 10))}
+	rec.correction = &correction{stalls: []span{{3 * s, 4 * s}}}
+	checkSame(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpAfter("n1", 2*s))
+}
+
+func TestHealTimesAreThoseOfNodesOwnFaultsOrElseOfAllFaults(t *testing.T) {
+	faults := []metric.Fault{
+		{Fault: run.Fault{Nodes: []string{"n1"}, Start: 1, End: 3}},
+		{Fault: run.Fault{Nodes: []string{"n2"}, Start: 2, End: 4}},
+		{Fault: run.Fault{Nodes: []string{"n1"}, Start: 6, End: 7}},
+	}
+	for node, want := range map[string][]int64{"n1": {3, 7}, "n2": {4}, "n3": {4, 7}} {
+		checkSame(t, node, healTimesOf(node, faults), want)
+	}
+}

@@ -1,0 +1,169 @@
+package judge
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"brownout/checker"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// checkKeyValueHistory returns the results of the key-value checks for a history file and the events of its run.
+func checkKeyValueHistory(t *testing.T, file string, events ...run.Event) (res run.Result) {
+	t.Helper()
+	rec := newBareRecord(t)
+	rec.events = events
+	rec.fsys = fstest.MapFS{run.HistoryFile: {Data: []byte(file)}}
+	if err := errors.Join(rec.openChecker(), rec.readHistory()); err != nil {
+		t.Fatal(err)
+	}
+	defer rec.checker.Close()
+	checks, err := rec.runChecks(t.Context(), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	rec.addChecks(t.Context(), &res, checks)
+	return res
+}
+
+func TestDurabilityResultSaysWhatFinalReadsShowed(t *testing.T) {
+	put := opLine(1, "put", `"value":"v1"`)
+	kept := put + opLine(5, "get", `"phase":"final","result":"v1"`)
+	crash := run.Event{T: 3 * ms, Type: run.NodeExited}
+	audited := run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{Audits: true})}
+	const caveat = "a loss that was overwritten is not visible"
+	for _, tt := range []struct {
+		name              string
+		events            []run.Event
+		unit, why, caveat string
+	}{
+		{"no crash", nil, "writes read back", "1 read back", ""},
+		{
+			"a crash without audit reads",
+			[]run.Event{crash},
+			"writes read back", "1 read back (keys were read only at the end, so " + caveat + ")", caveat,
+		},
+		{
+			"a crash with audit reads",
+			[]run.Event{audited, crash},
+			"writes read back after a crash or failover", "1 read back (1 across a crash or failover)", "",
+		},
+	} {
+		checkSame(t, tt.name, checkKeyValueHistory(t, kept, tt.events...).Durability, run.Durability{
+			Verdict: string(checker.OK), Acknowledged: 1, Kept: 1, Lost: []run.LostWrite{}, Brief: "1 read back",
+			Evidence: run.Evidence{N: 1, Unit: tt.unit}, Why: tt.why, Caveat: tt.caveat,
+		})
+	}
+	lost := checkKeyValueHistory(t, put+opLine(5, "get", `"phase":"final","result":null`)).Durability
+	checkSame(t, "losses", lost.Losses, []run.Loss{{Node: "n1", Writes: 1, First: ms + 1, Last: ms + 1}})
+	checkSame(t, "summary of a loss", lost.Brief, "")
+}
+
+func TestEmptyHistoryIsNotChecked(t *testing.T) {
+	res := checkKeyValueHistory(t, "")
+	checkSame(t, "verdicts", []string{res.Consistency.Verdict, res.Durability.Verdict},
+		[]string{run.NotChecked, run.NotChecked})
+	checkSame(t, "reason for durability", res.Durability.Why, "no write was acknowledged")
+	if why := res.Consistency.Why; !strings.HasPrefix(why, "nothing observed: ") {
+		t.Errorf("reason for consistency %q, want that nothing was observed", why)
+	}
+}
+
+func TestRevisionCheckIsListedBesideKeyValueChecks(t *testing.T) {
+	res := checkKeyValueHistory(t, opLine(1, "put", `"value":"v1","data":{"reply":{"revision":2}}`)+
+		opLine(2, "put", `"value":"v2","data":{"reply":{"revision":1}}`))
+	checkSame(t, "a decreasing revision", worstCheck(res.Checks).Verdict, run.Violation)
+}
+
+func TestOperationOfAnotherWorkloadIsAnError(t *testing.T) {
+	rec := newBareRecord(t, punctualOp(history.Acquire, history.OK, 1, 2))
+	_, err := rec.runChecks(t.Context(), Options{})
+	checkSame(t, "error", fmt.Sprint(err), `line 1: workload kv has no operation "acquire"`)
+}
+
+func TestResultSaysWhyKeyValueChecksDoNotApply(t *testing.T) {
+	checks := []run.Check{{Name: "exclusive"}}
+	for why, load := range map[string]plan.Load{
+		"workload lease has its own checks":              {Kind: "lease"},
+		"the keys and values of a load tool are unknown": {Tool: &plan.Tool{}},
+		"an HTTP load checks status codes, not data":     {Kind: plan.HTTPKind},
+	} {
+		rec := &record{plan: plan.Plan{Load: load}, history: historySummary{numOps: 3}}
+		var res run.Result
+		rec.addChecks(t.Context(), &res, checks)
+		checkSame(t, why, res, run.Result{
+			Checks:      checks,
+			Consistency: run.Consistency{Verdict: run.NotChecked, Why: why, Ops: 3, Violations: []run.Conflict{}},
+			Durability:  run.Durability{Verdict: run.NotChecked, Why: why, Lost: []run.LostWrite{}},
+		})
+	}
+}
+
+func TestConsistencyRatiosAreZeroWithoutOperations(t *testing.T) {
+	checkSame(t, "no operations", convertConsistency(checker.Result{}).Counts, run.Counts{})
+	got := convertConsistency(checker.Result{Ops: 8, Counts: checker.Counts{Reads: 4, Writes: 2, Unknown: 2}})
+	want := run.Counts{Reads: 4, Writes: 2, Unknown: 2, ReadsPerWrite: 2, UnknownShare: 0.25}
+	checkSame(t, "counts", got.Counts, want)
+}
+
+func TestConflictInAnotherToolsTermsHasNoOvertakenWrite(t *testing.T) {
+	conflict := checker.Conflict{Text: "process 1's read is stale", Overtaken: &checker.Overtaken{Op: 2, Write: 1}}
+	got := convertConsistency(checker.Result{Conflicts: []checker.Conflict{conflict}})
+	checkSame(t, "conflicts", got.Violations, []run.Conflict{{Text: conflict.Text}})
+}
+
+func TestSessionGuaranteeIsUnknownUnlessChecked(t *testing.T) {
+	got := convertConsistencyLevels([]checker.Level{{
+		ReadYourWrites: checker.Guarantee{Checked: 2, Broken: 1, First: 7},
+		MonotonicReads: checker.Guarantee{Checked: 1},
+	}}, nil)
+	checkSame(t, "levels", got, []run.Level{{
+		ReadYourWrites:    run.Guarantee{Verdict: "no", Checked: 2, Broken: 1, First: 7},
+		MonotonicReads:    run.Guarantee{Verdict: "ok", Checked: 1},
+		MonotonicWrites:   run.Guarantee{Verdict: verdictUnknown},
+		WritesFollowReads: run.Guarantee{Verdict: verdictUnknown},
+	}})
+}
+
+func TestReadIsLabelledWithReadModeAndRoleOfItsNode(t *testing.T) {
+	leaders := []leaderEvent{{at: 10, node: "n1"}, {at: 20, node: "n2"}}
+	for _, tt := range []struct {
+		name, target, mode string
+		leaders            []leaderEvent
+		returned           int64
+		want               string
+	}{
+		{"before the first election", "etcd", "local", leaders, 9, "local by others"},
+		{"as the node is elected", "etcd", "local", leaders, 10, "local by the leader"},
+		{"after another election", "etcd", "local", leaders, 20, "local by others"},
+		{"no leader and no mode", "etcd", "", nil, 10, "by any node"},
+		{"the default of kvserver", "kvserver", "", nil, 10, "readindex by any node"},
+		{"another mode of kvserver", "kvserver", "lease", nil, 10, "lease by any node"},
+	} {
+		rec := &record{testbed: testbedEvents{leaders: tt.leaders}}
+		rec.plan.Target = plan.Target{Kind: tt.target, Config: map[string]string{"reads": tt.mode}}
+		checkSame(t, tt.name, rec.newReadModeLabeler()(&history.Op{Node: "n1", Return: tt.returned}), tt.want)
+	}
+}
+
+func TestReadIsLabelledByRoleIfAnyShardHasLeader(t *testing.T) {
+	rec := &record{testbed: testbedEvents{leaders: []leaderEvent{{node: "n2"}}}}
+	rec.plan.Target.Config = map[string]string{"shards": "2"}
+	checkSame(t, "label", rec.newReadModeLabeler()(&history.Op{Node: "n1"}), "by others")
+}
+
+func TestOnlyFirstLostWriteKeepsItsBriefText(t *testing.T) {
+	got := convertDurability(checker.DurabilityResult{
+		Verdict: checker.Lost, Acknowledged: 9, Kept: 4, Unlisted: 3,
+		Lost: []checker.LostWrite{{Op: 1, Key: "a", Text: "long", Brief: "short"}, {Op: 2, Brief: "short"}},
+	})
+	checkSame(t, "durability", got, run.Durability{
+		Verdict: string(checker.Lost), Acknowledged: 9, Kept: 4, Unlisted: 3,
+		Lost: []run.LostWrite{{Op: 1, Key: "a", Text: "long", Brief: "short"}, {Op: 2}},
+	})
+}

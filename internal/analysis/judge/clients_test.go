@@ -1,0 +1,256 @@
+package judge
+
+import (
+	"slices"
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestQueuedSpansJoinWaitsThatAreAtMostATurnaroundApart(t *testing.T) {
+	wait := func(due, call int64) history.Op { return ackedPut(due*ms, call*ms, (call+1)*ms) }
+	retry := wait(10, 20)
+	retry.ID = history.Again
+	for _, tt := range []struct {
+		name string
+		ops  []history.Op
+		want []span
+	}{
+		{"a wait of one turnaround", []history.Op{wait(10, 12)}, nil},
+		{"a longer wait", []history.Op{wait(10, 13)}, []span{{10 * ms, 13 * ms}}},
+		{"a retry", []history.Op{retry}, nil},
+		{"a wait during a generator stall", []history.Op{wait(100, 200)}, nil},
+		{"waits one turnaround apart", []history.Op{wait(10, 20), wait(22, 30)}, []span{{10 * ms, 30 * ms}}},
+		{
+			"waits further apart",
+			[]history.Op{wait(10, 20), wait(23, 30)},
+			[]span{{10 * ms, 20 * ms}, {23 * ms, 30 * ms}},
+		},
+		{"a wait spans two others", []history.Op{wait(10, 20), wait(30, 40), wait(15, 50)}, []span{{10 * ms, 50 * ms}}},
+	} {
+		rec := newBareRecord(t, tt.ops...)
+		rec.plan.Load.Clients = 1
+		rec.testbed.load = &run.LoadData{StillLeast: ms, Still: []run.Still{{Start: 100 * ms, End: 200 * ms}}}
+		checkSame(t, tt.name, rec.findQueuedSpans(), tt.want)
+	}
+}
+
+func TestOnlyOpenLoopWithClientsAndStallTimesHasQueuedSpans(t *testing.T) {
+	for name, edit := range map[string]func(*record){
+		"a closed loop":  func(rec *record) { rec.plan.Load.Closed = true },
+		"no clients":     func(rec *record) { rec.plan.Load.Clients = 0 },
+		"no stall times": func(rec *record) { rec.testbed.load.StillLeast = 0 },
+	} {
+		rec := newBareRecord(t, ackedPut(0, s, 2*s))
+		rec.plan.Load.Clients = 1
+		rec.testbed.load = &run.LoadData{StillLeast: ms}
+		edit(rec)
+		checkSame(t, name, rec.findQueuedSpans(), nil)
+	}
+}
+
+func TestPeriodIsMostlyQueuedAboveHalfOfItsTime(t *testing.T) {
+	periods, share := mostlyQueuedPeriods([]span{{0, 7}, {10, 14}, {20, 25}}, []span{{0, 8}, {10, 18}, {20, 28}})
+	checkSame(t, "periods", periods, []span{{0, 8}, {20, 28}})
+	checkSame(t, "largest share", share, 0.875)
+}
+
+func TestPhaseIsClientLimitedIfMostlyQueuedOrOperationsWereNeverSent(t *testing.T) {
+	phase := run.Phase{Name: "fault", Start: s, End: 2 * s}
+	unsent := history.Op{Kind: history.Put, Outcome: history.Fail, Error: "not sent", Due: s, Call: s, Return: s}
+	punctual := func(n int) []history.Op { return slices.Repeat([]history.Op{ackedPut(s, s, s+ms)}, n) }
+	queued := []history.Op{ackedPut(s, 1750*ms, 1751*ms)}
+	for _, tt := range []struct {
+		name string
+		ops  []history.Op
+		edit func(*record, *run.Phase)
+		want []run.Waited
+	}{
+		{"mostly queued", queued, nil, []run.Waited{{Phase: "fault", Share: 0.75, DuePerS: 1, SentPerS: 1}}},
+		{"queued for half of the time", []history.Op{ackedPut(s, 1500*ms, 1501*ms)}, nil, nil},
+		{"a closed loop", []history.Op{unsent}, func(rec *record, _ *run.Phase) { rec.plan.Load.Closed = true }, nil},
+		{"no stall times", []history.Op{unsent}, func(rec *record, _ *run.Phase) { rec.testbed.load = nil }, nil},
+		{"the warm-up", queued, func(_ *record, p *run.Phase) { p.Name = "warmup" }, nil},
+		{
+			"operations at the edges of the phase",
+			[]history.Op{
+				ackedPut(s-1, s-1, s+ms), // neither due nor sent in the phase
+				ackedPut(s-1, s, s+ms),   // only sent
+				ackedPut(s-1, s, s+ms),   // only sent
+				ackedPut(s, 2*s, 3*s),    // only due
+				ackedPut(2*s, 2*s, 3*s),  // neither
+			},
+			nil,
+			[]run.Waited{{Phase: "fault", Share: 1, DuePerS: 1, SentPerS: 2}},
+		},
+		{
+			"one of 999 operations is unsent", append(punctual(998), unsent), nil,
+			[]run.Waited{{Phase: "fault", DuePerS: 999, SentPerS: 998, NeverSent: 1}},
+		},
+		{
+			"one of 1000 is unsent, and one is queued for half of the time",
+			append(punctual(998), unsent, ackedPut(s, 1500*ms, 1501*ms)), nil, nil,
+		},
+		{
+			"an operation is dropped", punctual(1),
+			func(rec *record, _ *run.Phase) {
+				rec.dropped.Add(&history.Op{Outcome: history.Fail, Due: s, Call: s, Return: s})
+			},
+			[]run.Waited{{Phase: "fault", DuePerS: 2, SentPerS: 1, NeverSent: 1}},
+		},
+	} {
+		rec := newBareRecord(t, tt.ops...)
+		rec.plan.Load.Clients = 1
+		rec.testbed.load = &run.LoadData{StillLeast: ms}
+		p := phase
+		if tt.edit != nil {
+			tt.edit(rec, &p)
+		}
+		checkSame(t, tt.name, rec.clientLimitedPhases([]run.Phase{p}), tt.want)
+	}
+}
+
+func TestClientLimitMessageSaysWhatRequestsWaitedFor(t *testing.T) {
+	const (
+		rates    = "in fault, 50/s were scheduled and 20/s were sent: requests waited for "
+		fullPool = ". Latency counts from the scheduled time and stays valid; throughput and service times are those " +
+			"of a closed loop. Use more clients or a lower rate"
+	)
+	for _, tt := range []struct {
+		name               string
+		fullFor, neverSent int64
+		want               string
+	}{
+		{"a full pool", s, 0, rates + "one of the 4 clients for 75 % of the phase" + fullPool},
+		{
+			"unsent operations", s, 3,
+			rates + "one of the 4 clients for 75 % of the phase (3 operations were never sent)" + fullPool,
+		},
+		{
+			"a pool with spare clients", 0, 0,
+			rates + internalWaitsText + ", for 75 % of the phase. Latency includes that wait, and service times do not",
+		},
+	} {
+		rec := &record{}
+		rec.plan.Load.Clients = 4
+		rec.testbed.load = &run.LoadData{Pool: &run.PoolData{Step: s, FullFor: []int64{tt.fullFor}}}
+		waited := []run.Waited{{Phase: "fault", DuePerS: 50, SentPerS: 20, Share: 0.75, NeverSent: tt.neverSent}}
+		checkSame(t, tt.name, rec.explainClientLimit(waited, []run.Phase{{Name: "fault", End: s}}), tt.want)
+	}
+}
+
+func TestPoolIsKnownToHaveSpareClientsOnlyIfMeasuredForOneShard(t *testing.T) {
+	measured := &run.LoadData{Pool: &run.PoolData{Step: s, FullFor: []int64{0, 1}}}
+	for _, tt := range []struct {
+		name, shards string
+		load         *run.LoadData
+		until        int64
+		want         bool
+	}{
+		{"never full", "1", measured, s, true},
+		{"full for a moment", "1", measured, 2 * s, false},
+		{"two shards", "2", measured, s, false},
+		{"the pool was not measured", "1", &run.LoadData{}, s, false},
+		{"the generator did not report", "1", nil, s, false},
+	} {
+		rec := &record{testbed: testbedEvents{load: tt.load}}
+		rec.plan.Target.Config = map[string]string{"shards": tt.shards}
+		checkSame(t, tt.name, rec.poolWasNeverFull([]span{{0, tt.until}}), tt.want)
+	}
+}
+
+func TestMoreClientsModelScalesRepliesByDueOverSentWhileQueued(t *testing.T) {
+	rec := newBareRecord(t,
+		ackedPut(s, 3*s, 3*s+ms), // due and sent while requests were queued
+		ackedPut(3*s, 8*s, 9*s),  // only due
+		ackedPut(3*s, 8*s, 9*s),  // only due
+		ackedPut(3*s, 3*s, 3*s),  // only due, and never sent
+		ackedPut(0, 0, 2*s),      // before the period
+		ackedPut(5*s, 5*s, 6*s),  // after the queue has drained
+	)
+	// The second wait begins as the period ends.
+	got := rec.newMoreClientsModel([]span{{0, 4 * s}, {6 * s, 8 * s}}, []span{{s, 6 * s}})
+	checkSame(t, "model", got, &moreClientsModel{spans: []span{{s, 4*s + 1}}, replyFactor: 4})
+}
+
+func TestMoreClientsModelCountsServiceTimeFromDueTimeWithinItsSpans(t *testing.T) {
+	model := &moreClientsModel{spans: []span{{10, 20}}}
+	for _, tt := range []struct {
+		name            string
+		model           *moreClientsModel
+		due, call, want int64
+	}{
+		{"due within", model, 10, 25, 10},
+		{"sent within", model, 5, 19, 5},
+		{"neither", model, 20, 25, 25},
+		{"no model", nil, 10, 15, 15},
+	} {
+		o := ackedPut(tt.due, tt.call, 30)
+		checkSame(t, tt.name, tt.model.serviceStart(&o, o.Call), tt.want)
+	}
+}
+
+// sendAtHalfRateFrom10s delays the puts that are due from 10 s on, as if the clients could send only one in 200 ms.
+func sendAtHalfRateFrom10s(o *history.Op) {
+	delay := max(o.Due-10*s, 0)
+	o.Call += delay
+	o.Return += delay
+}
+
+func TestTooFewClientsExcuseOnlyThroughputAndServiceTimes(t *testing.T) {
+	const (
+		busy   = "all 4 clients were busy for 99 % of the time from 10s to 20s: "
+		advice = "; use more clients or a lower rate"
+	)
+	for text, want := range map[string]string{
+		"throughput in recovery > 8/s": busy + "the number of clients limited throughput" + advice,
+		"service max in recovery < 50ms": busy + "service times were measured at a lower concurrency than requested" +
+			advice,
+		"throughput in recovery > 80/s": "",
+		"throughput in baseline > 8/s":  "",
+		"max in recovery < 50ms":        "",
+		"throughput in recovery >":      "",
+	} {
+		j, p := newTwoPhaseJudgement(t, text, sendAtHalfRateFrom10s)
+		e, _ := j.evaluate(p)
+		checkSame(t, text, j.tooFewClientsExcuse(p, e.Verdict), want)
+	}
+}
+
+func TestQueueingExcusesMissedLatencyLimitOnlyIfStoreDidNotCauseIt(t *testing.T) {
+	const (
+		limit      = "max in recovery < 50ms"
+		shardLimit = "max of shard 0 in recovery < 50ms"
+		sparePool  = "the service times meet the limit, and requests waited for " + internalWaitsText +
+			"; expect the service time"
+		sharedPool = "the shard's service times meet the limit, and its requests waited for the 4 clients that all " +
+			"shards share; use more clients or a lower rate"
+	)
+	unchanged := func(*record) {}
+	for _, tt := range []struct {
+		name, text string
+		edit       func(*record)
+		want       string
+	}{
+		{"a pool with spare clients", limit, unchanged, sparePool},
+		{"a full pool", limit, func(rec *record) { rec.testbed.load.Pool.FullFor[0] = s }, ""},
+		{"a load with retries", limit, func(rec *record) { rec.plan.Load.Retries = 1 }, ""},
+		{"the generator stalled instead", limit, func(rec *record) {
+			rec.testbed.load.Still = []run.Still{{Start: 10 * s, End: 30 * s}}
+		}, ""},
+		{"requests queued only in another phase", limit, func(rec *record) {
+			rec.index().queuedSpans = func() []span { return []span{{0, 10 * s}} }
+		}, ""},
+		{"the limit is met", "max in recovery < 50s", unchanged, ""},
+		{"the service times miss the limit too", "max in recovery < 500us", unchanged, ""},
+		{"a shard in a fixed pool", shardLimit, unchanged, sharedPool},
+		{"a shard in a growing pool", shardLimit, func(rec *record) { rec.plan.Load.MaxClients = 8 }, sparePool},
+	} {
+		j, p := newTwoPhaseJudgement(t, tt.text, sendAtHalfRateFrom10s)
+		j.rec.testbed.load.Pool = &run.PoolData{Step: 20 * s, FullFor: []int64{0}}
+		tt.edit(j.rec)
+		e, _ := j.evaluate(p)
+		checkSame(t, tt.name, j.clientQueueExcuse(p, e.Verdict), tt.want)
+	}
+}

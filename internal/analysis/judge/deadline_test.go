@@ -1,0 +1,103 @@
+package judge
+
+import (
+	"math"
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+)
+
+func TestOperationIsLateIfItSucceedsAfterTimeoutOfItsDueTime(t *testing.T) {
+	const timeout = 10
+	retry := ackedPut(0, 15, 20)
+	retry.ID = history.Again
+	unsent := func(kind history.Kind) history.Op {
+		return history.Op{Kind: kind, Outcome: history.Fail, Error: "not sent"}
+	}
+	for _, tt := range []struct {
+		name                   string
+		timeout                int64
+		op                     history.Op
+		wantLate, wantSentLate bool
+	}{
+		{"exactly at the timeout", timeout, ackedPut(0, 5, 10), false, false},
+		{"late because the store was slow", timeout, ackedPut(0, 0, 11), true, false},
+		{"late because it waited for a client", timeout, ackedPut(0, 1, 11), true, true},
+		{"a late retry", timeout, retry, true, false},
+		{"no timeout", 0, ackedPut(0, 11, 11), false, false},
+		{"a slow failure", timeout, punctualOp(history.Put, history.Fail, 0, 11), false, false},
+		{"the mean of an interval", timeout, punctualOp(history.IntervalMean, history.OK, 0, 11), false, false},
+		{"never sent", timeout, unsent(history.Put), false, true},
+		{"an instant failure of a load tool", timeout, unsent(history.ToolRequest), false, false},
+	} {
+		d := Deadline{timeout: tt.timeout}
+		checkSame(t, tt.name+": late", d.Late(&tt.op), tt.wantLate)
+		checkSame(t, tt.name+": sent late or never", d.wasSentLateOrNever(&tt.op), tt.wantSentLate)
+	}
+}
+
+func TestUnsentOperationWouldHaveFailedOnlyInOutageOfItsKind(t *testing.T) {
+	type outages = map[shardReadsOrWrites][]outage
+	reads := shardReadsOrWrites{reads: true}
+	writes := shardReadsOrWrites{}
+	down := []outage{{span{0, 10}, history.Unknown}, {span{10, 20}, history.Fail}, {span{30, 40}, history.Fail}}
+	const dropped = history.Kind("")
+	for _, tt := range []struct {
+		name    string
+		outages outages
+		kind    history.Kind
+		due     int64
+		want    history.Outcome
+	}{
+		{"in the first outage", outages{writes: down, reads: nil}, history.Put, 9, history.Unknown},
+		{"in the adjacent outage", outages{writes: down, reads: nil}, history.Put, 10, history.Fail},
+		{"between outages", outages{writes: down}, history.Put, 20, history.OK},
+		{"after all outages", outages{writes: down}, history.Put, 40, history.OK},
+		{"a read while only writes fail", outages{writes: down, reads: nil}, history.Get, 10, history.OK},
+		{"dropped while only writes fail", outages{writes: down, reads: nil}, dropped, 10, history.OK},
+		{"dropped while everything fails", outages{writes: down, reads: down}, dropped, 10, history.Fail},
+		{"dropped from a load without reads", outages{writes: down}, dropped, 10, history.Fail},
+		{"dropped from a load without writes", outages{reads: down}, dropped, 10, history.Fail},
+	} {
+		d := Deadline{shardOf: func(string) int { return 0 }, outages: func() outages { return tt.outages }}
+		o := history.Op{Kind: tt.kind, Outcome: history.Fail, Error: "not sent", Due: tt.due}
+		checkSame(t, tt.name, d.outcomeIfSentOnTime(&o), tt.want)
+		checkSame(t, tt.name+": queued", d.Queued(&o), tt.want == history.OK)
+	}
+}
+
+func TestOutageLastsFromFailureUntilSuccessIsInReach(t *testing.T) {
+	failed := func(call int64) history.Op { return punctualOp(history.Put, history.Fail, call, call+1) }
+	served := func(call, ret int64) history.Op { return ackedPut(call, call, ret) }
+	refusing := func(start, end int64) outage { return outage{span{start, end}, history.Fail} }
+	unsent := history.Op{Key: "k", Kind: history.Put, Outcome: history.Fail, Error: "not sent", Call: 200, Return: 200}
+	const forever = math.MaxInt64
+	for _, tt := range []struct {
+		name string
+		ops  []history.Op
+		want []outage
+	}{
+		{"a slow success", []history.Op{served(100, 150)}, nil},
+		{"an unsent operation", []history.Op{served(100, 101), unsent}, nil},
+		{"two failures", []history.Op{failed(100), failed(200)}, []outage{refusing(100, forever)}},
+		{
+			"two different outcomes",
+			[]history.Op{failed(100), punctualOp(history.Put, history.Unknown, 200, 210)},
+			[]outage{refusing(100, 200), {span{200, forever}, history.Unknown}},
+		},
+		{"a quick success follows", []history.Op{failed(100), served(105, 106)}, nil},
+		{"a slow success follows", []history.Op{failed(100), served(105, 130)}, []outage{refusing(100, 105)}},
+		// One timeout after these times, the second put was waiting for its reply.
+		{"a success follows much later", []history.Op{failed(100), served(200, 204)}, []outage{refusing(190, 194)}},
+		{
+			"a success between two failures",
+			[]history.Op{failed(100), served(105, 130), failed(200)},
+			[]outage{refusing(100, 105), refusing(200, forever)},
+		},
+	} {
+		rec := newBareRecord(t, tt.ops...)
+		d := NewDeadline(rec.measuredOps, &plan.Plan{Load: plan.Load{Timeout: 10}})
+		checkSame(t, tt.name, d.outages(), map[shardReadsOrWrites][]outage{{reads: false}: tt.want})
+	}
+}

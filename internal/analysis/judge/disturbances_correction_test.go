@@ -1,0 +1,248 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestCorrectionSortsDisturbancesByTheirEffect(t *testing.T) {
+	const election = int64(hangThreshold)
+	slowdown := disturbance{span: span{40 * s, 41 * s}, source: sourceHostCPU, lostCPUShare: 0.5}
+	throttle := disturbance{span: span{50 * s, 51 * s}, source: sourceQuota, lostCPUShare: 0.25}
+	got := newCorrection([]disturbance{
+		{span: span{10 * s, 11 * s}, source: sourceLoadGenerator},
+		{span: span{20 * s, 21 * s}, source: sourceNodes, electionTime: s},
+		{span: span{30 * s, 31 * s}, source: sourceHostDisk},
+		slowdown,
+		throttle,
+	}, true)
+	checkSame(t, "correction", got, &correction{
+		closedLoop: true,
+		// The backlog of a stall takes as long to drain as the stall and its election.
+		stalls:          []span{{10 * s, 12 * s}, {20 * s, 24 * s}, {30 * s, 32 * s}},
+		slowdowns:       []disturbance{slowdown},
+		throttles:       []disturbance{throttle},
+		afterNodeStalls: []span{{20 * s, 21*s + election}},
+		afterOtherDisturbances: []span{
+			{30 * s, 31*s + election}, {40 * s, 41*s + election}, {50 * s, 51*s + election},
+		},
+	})
+	checkSame(t, "a slowdown leaves no backlog", slowdown.backlogEnd(), slowdown.end)
+}
+
+func TestLostTimeDependsOnKindOfDisturbance(t *testing.T) {
+	quarters := []disturbance{{span: span{100, 200}, lostCPUShare: 0.25}, {span: span{300, 400}, lostCPUShare: 0.25}}
+	stalls := []span{{100, 200}, {300, 400}}
+	for _, tt := range []struct {
+		name             string
+		c                correction
+		start, end, want int64
+	}{
+		{"parts of two stalls", correction{stalls: stalls}, 180, 340, 60},
+		{"between two stalls", correction{stalls: stalls}, 210, 290, 0},
+		{"parts of two slowdowns", correction{slowdowns: quarters}, 180, 340, 15},
+		// An operation may have suffered all 25 ns of each period, as far as it overlaps the period.
+		{"parts of two throttled periods", correction{throttles: quarters}, 180, 340, 20 + 25},
+		{"before any throttling", correction{throttles: quarters}, 0, 50, 0},
+		{"only the second throttled period", correction{throttles: quarters}, 250, 500, 25},
+		{"a stall during a slowdown", correction{stalls: stalls, slowdowns: quarters}, 100, 200, 100},
+	} {
+		checkSame(t, tt.name, tt.c.lostTime(tt.start, tt.end), tt.want)
+	}
+}
+
+func TestCorrectionShortensOperationByLostTime(t *testing.T) {
+	o := ackedPut(100, 150, 300)
+	times := func(c *correction) []int64 { return []int64{c.callTime(&o), c.returnTime(&o)} }
+	checkSame(t, "no correction", times(nil), []int64{150, 300})
+	checkSame(t, "a stall", times(&correction{stalls: []span{{120, 200}}}), []int64{120, 220})
+}
+
+func TestCorrectionExcusesOnlyFailuresDuringDisturbance(t *testing.T) {
+	stall := []span{{100, 200}}
+	always := func(*history.Op) bool { return true }
+	never := func(*history.Op) bool { return false }
+	for _, tt := range []struct {
+		name      string
+		c         *correction
+		call, ret int64
+		want      history.Outcome
+	}{
+		{"no correction", nil, 150, 160, history.Fail},
+		{"during a stall", &correction{stalls: stall}, 150, 160, history.OK},
+		{"an instant failure during a stall", &correction{stalls: stall}, 150, 150, history.OK},
+		{"after a stall", &correction{stalls: stall}, 200, 210, history.Fail},
+		{"a custom rule excuses it", &correction{excusesFailure: always}, 200, 210, history.OK},
+		{"a custom rule does not", &correction{stalls: stall, excusesFailure: never}, 150, 160, history.Fail},
+	} {
+		o := punctualOp(history.Put, history.Fail, tt.call, tt.ret)
+		checkSame(t, tt.name, tt.c.outcome(&o), tt.want)
+	}
+}
+
+func TestSlowHostExplainsLeaderChangeOnlyIfNoFaultDoes(t *testing.T) {
+	c := &correction{afterNodeStalls: []span{{10, 20}}, afterOtherDisturbances: []span{{30, 40}}}
+	for _, tt := range []struct {
+		name          string
+		c             *correction
+		at            int64
+		byFault, want bool
+	}{
+		{"no correction", nil, 10, false, false},
+		{"after a node stall", c, 10, true, true},
+		{"undisturbed", c, 20, false, false},
+		{"on a slow host", c, 30, false, true},
+		{"on a slow host after a fault", c, 30, true, false},
+	} {
+		checkSame(t, tt.name, tt.c.explainsLeaderChange(tt.at, func() bool { return tt.byFault }), tt.want)
+	}
+}
+
+func TestOnlyClosedLoopLosesMeasurableTime(t *testing.T) {
+	spans := []metric.Span{{Start: 0, End: 100}, {Start: 200, End: 300}}
+	stall := []span{{90, 220}}
+	checkSame(t, "no correction", (*correction)(nil).measurableTime(spans), 200)
+	checkSame(t, "an open loop", (&correction{stalls: stall}).measurableTime(spans), 200)
+	checkSame(t, "a closed loop", (&correction{stalls: stall, closedLoop: true}).measurableTime(spans), 170)
+}
+
+// slowPutAt returns an edit that makes the put that is due at the given time take 100 ms.
+func slowPutAt(due int64) func(*history.Op) {
+	return func(o *history.Op) {
+		if o.Due == due {
+			o.Return = due + 100*ms
+		}
+	}
+}
+
+func TestDecisiveDisturbanceIsOfFirstSourceThatChangesVerdict(t *testing.T) {
+	stall := func(source disturbanceSource, why string, start, length int64) disturbance {
+		return disturbance{span: span{start, start + length}, source: source, why: why}
+	}
+	disk := stall(sourceHostDisk, "disk", 12*s, 100*ms)
+	const limit = "max in recovery < 50ms"
+	for _, tt := range []struct {
+		name, text string
+		all        []disturbance
+		want       string
+	}{
+		{"a stall covers the slow put", limit, []disturbance{disk}, "disk"},
+		{"a stall misses the slow put", limit, []disturbance{stall(sourceHostDisk, "disk", 15*s, s)}, ""},
+		{"another stall in the baseline", limit, []disturbance{stall(sourceHostDisk, "early", s, s), disk}, "disk"},
+		{"a stall of an earlier source", limit, []disturbance{stall(sourceNodes, "nodes", 12*s, 50*ms), disk}, "nodes"},
+		{"a harmless stall of an earlier source", limit, []disturbance{disk, stall(sourceNodes, "n", 15*s, s)}, "disk"},
+		{
+			// With their backlogs, the stalls explain 30 ms and 40 ms of the put's 100 ms.
+			"two sources matter only together", limit,
+			[]disturbance{stall(sourceNodes, "nodes", 12*s, 15*ms), stall(sourceHostDisk, "disk", 12050*ms, 20*ms)},
+			"disk (and 1 shorter disturbances, 35ms in total)",
+		},
+		{"the expectation is malformed", "max in recovery <", []disturbance{disk}, ""},
+	} {
+		j, p := newTwoPhaseJudgement(t, tt.text, slowPutAt(12*s))
+		j.rec.index().disturbances = func() []disturbance { return tt.all }
+		checkSame(t, tt.name, j.findDecisiveDisturbance(p, run.Fail).why, tt.want)
+	}
+}
+
+func TestExcusedExpectationMarksHostOrLoadAsItsCause(t *testing.T) {
+	type outcome struct {
+		Verdict    run.Verdict
+		Reason     run.Reason
+		HostMetric string // the measurement that marks the host as noisy
+		Load       string
+	}
+	host := func(part run.HostPart) func(*record) {
+		part.Still = run.Still{Start: 10 * s, End: 20 * s}
+		return func(rec *record) {
+			rec.manifest.Host.CPUs = 2
+			rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{Parts: []run.HostPart{part}}}}
+		}
+	}
+	stall := run.Still{Start: 12 * s, End: 12100 * ms}
+	stallGenerator := func(rec *record) { rec.testbed.load.Still = []run.Still{stall} }
+	stallDisk := func(rec *record) {
+		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{DiskStill: []run.Still{stall}}}}
+	}
+	stopNode := func(rec *record) {
+		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StoodData{Still: stall, How: run.NodeStopped}}}
+	}
+	saturated := &run.CPUUse{Testbed: 0.9}
+	idle := &run.CPUUse{Idle: 0.75}
+	busy := host(run.HostPart{ForeignCPU: 0.2})
+	throttled := host(run.HostPart{Throttled: 0.2, Use: saturated})
+	missed := outcome{Verdict: run.Fail}
+	met := outcome{Verdict: run.Pass}
+	busyHost := outcome{run.Inconclusive, run.HostBusy, otherProgramsCPUMetric, ""}
+	lateGenerator := outcome{run.Inconclusive, run.TestbedLate, "", loadStarved}
+	const limit = "max in recovery < 50ms"
+	for _, tt := range []struct {
+		name, text string
+		edits      []func(*record)
+		want       outcome
+	}{
+		{"no disturbance", limit, nil, missed},
+		{"a generator stall", limit, []func(*record){stallGenerator}, lateGenerator},
+		{"a generator stall on a busy host", limit, []func(*record){stallGenerator, busy}, lateGenerator},
+		{"a stopped node", limit, []func(*record){stopNode}, outcome{run.Inconclusive, run.NodesStood, "", ""}},
+		{
+			"a disk stall", limit,
+			[]func(*record){stallDisk},
+			outcome{run.Inconclusive, run.HostBusy, diskStalledMetric, ""},
+		},
+		{
+			"saturated CPUs", limit,
+			[]func(*record){host(run.HostPart{Use: saturated})},
+			outcome{run.Inconclusive, run.TestbedLate, testbedCPUMetric, loadStarved},
+		},
+		{
+			"a quota takes precedence over saturated CPUs", limit,
+			[]func(*record){throttled},
+			outcome{run.Inconclusive, run.HostBusy, run.OuterQuota, ""},
+		},
+		{"a limit is met despite a quota", "max in recovery < 1s", []func(*record){throttled}, met},
+		{"a quota cannot make a store too fast", "max in recovery > 1s", []func(*record){throttled}, missed},
+		{"a busy host", limit, []func(*record){busy}, busyHost},
+		{"a limit is met despite a busy host", "max in recovery < 1s", []func(*record){busy}, met},
+		{"a busy host cannot make a store too fast", "max in recovery > 1s", []func(*record){busy}, missed},
+		{"errors on a busy host", "errors in recovery = 0", []func(*record){busy}, busyHost},
+		{
+			"latency while all work fits on one CPU", limit,
+			[]func(*record){host(run.HostPart{ForeignCPU: 0.2, Use: idle})},
+			busyHost,
+		},
+		{
+			"errors while all work fits on one CPU", "errors in recovery = 0",
+			[]func(*record){host(run.HostPart{ForeignCPU: 0.2, Use: idle})},
+			missed,
+		},
+	} {
+		j, p := newTwoPhaseJudgement(t, tt.text, func(o *history.Op) {
+			slowPutAt(12 * s)(o)
+			if o.Due == 15*s {
+				o.Outcome = history.Fail
+			}
+		})
+		for _, edit := range tt.edits {
+			edit(j.rec)
+		}
+		e, _ := j.evaluate(p)
+		excused := j.excuseIfDisturbed(p, &e)
+		got := outcome{Verdict: e.Verdict, Load: j.res.Load.Verdict}
+		if excused {
+			got.Reason = e.Reason
+		}
+		if cause := j.res.Host.Cause; cause != nil {
+			got.HostMetric = cause.Metric
+			checkSame(t, tt.name+": expectation of the cause", cause.Expectation, tt.text)
+		}
+		checkSame(t, tt.name, got, tt.want)
+		if why := j.res.Load.Why; got.Load != "" && (why == "" || !strings.HasSuffix(e.Why, why)) {
+			t.Errorf("%s: the load's reason %q is not that of the expectation, %q", tt.name, why, e.Why)
+		}
+	}
+}

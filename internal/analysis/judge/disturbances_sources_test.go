@@ -1,0 +1,143 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
+	second := func(n int64) run.Still { return run.Still{Start: n * s, End: (n + 1) * s} }
+	rec := &record{events: []run.Event{
+		{T: 10 * s, Type: run.FaultFired, Fault: "f1"},
+		{T: 11 * s, Type: run.FaultHealed, Fault: "f1"},
+	}}
+	rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "disk.delay"}}
+	rec.testbed.load = &run.LoadData{StillLeast: ms, Still: []run.Still{second(3)}}
+	rec.testbed.linkEmulator = &run.WireData{Still: []run.Still{second(2)}}
+	rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{DiskStill: []run.Still{second(1), second(10)}}}}
+	rec.testbed.nodeStalls = []nodeStall{{"", run.StoodData{Still: second(4), How: run.NodesUnwatched}}}
+	checkSame(t, "disturbances", rec.findDisturbances(), []disturbance{
+		{
+			span: span{s, 2 * s}, source: sourceHostDisk, why: "the host's disk stalled for 1s at 1s",
+			cause: run.NoiseCause{Metric: diskStalledMetric, Period: "from 1s to 2s", Start: s, End: 2 * s, Share: 1},
+		},
+		{span: span{2 * s, 3 * s}, source: sourceLinkEmulator, why: "the link emulator stalled for 1s at 2s"},
+		{span: span{3 * s, 4 * s}, source: sourceLoadGenerator, why: "the load generator stalled for 1s at 3s"},
+		{
+			span: span{4 * s, 5 * s}, source: sourceSupervisor,
+			why: "brownout itself stalled for 1s at 4s and could not monitor the nodes",
+		},
+	})
+	rec.testbed.load.StillLeast = 0
+	checkSame(t, "an older run without stall times", rec.findDisturbances(), nil)
+}
+
+func TestCPUContentionIsDisturbanceOnlyAboveLimit(t *testing.T) {
+	for _, tt := range []struct {
+		name            string
+		foreign, stolen float64
+		fault           string
+		want            []string
+	}{
+		{"both at their limits", maxOtherProgramsCPUShare, maxStolenCPUShare, "net.loss", nil},
+		{
+			"other programs", 0.4, 0, "cpu.limit",
+			[]string{"other programs used 40 % of the host's CPU time for 2s at 1s (limit 30 %)"},
+		},
+		{
+			"CPU steal", 0, 0.6, "net.loss",
+			[]string{"CPU steal was 60 % of the demanded CPU time for 2s at 1s (limit 50 %)"},
+		},
+		{"CPU steal that a fault may have caused", 0, 0.6, "cpu.limit", nil},
+	} {
+		rec := &record{events: []run.Event{{Type: run.FaultFired, Fault: "f1"}}}
+		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: tt.fault}}
+		part := run.HostPart{Still: run.Still{Start: s, End: 3 * s}, ForeignCPU: tt.foreign, StolenCPU: tt.stolen}
+		rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{Parts: []run.HostPart{part}}}}
+		var got []string
+		for _, d := range rec.cpuDisturbances() {
+			got = append(got, d.why)
+		}
+		checkSame(t, tt.name, got, tt.want)
+	}
+}
+
+func TestShortBurstOfCPUContentionCountsAsCompleteStall(t *testing.T) {
+	const stall = 0
+	for _, tt := range []struct {
+		name    string
+		periods []span
+		want    []float64 // the lost share of CPU time in each period
+	}{
+		{"the longest burst", []span{{0, 1100 * ms}}, []float64{stall}},
+		{"just longer", []span{{0, 1100*ms + 1}}, []float64{0.5}},
+		{"adjacent periods that are short together", []span{{0, 500 * ms}, {500 * ms, s}}, []float64{stall, stall}},
+		{"a gap just below 100 ms", []span{{0, s}, {1100*ms - 1, 2 * s}}, []float64{0.5, 0.5}},
+		{"a gap of 100 ms", []span{{0, s}, {1100 * ms, 2 * s}}, []float64{stall, stall}},
+	} {
+		var host run.HostData
+		for _, p := range tt.periods {
+			host.Parts = append(host.Parts, run.HostPart{Still: run.Still{Start: p.start, End: p.end}, ForeignCPU: 0.5})
+		}
+		rec := &record{testbed: testbedEvents{hostPhases: []hostPhaseData{{"fault", host}}}}
+		var got []float64
+		for _, d := range rec.cpuDisturbances() {
+			got = append(got, d.lostCPUShare)
+		}
+		checkSame(t, tt.name, got, tt.want)
+	}
+}
+
+func TestNodesThatStallInSameWayForMostlySameTimeAreOneDisturbance(t *testing.T) {
+	stall := func(node string, how run.Standstill, from, to int64) nodeStall {
+		return nodeStall{node, run.StoodData{Still: run.Still{Start: from * s, End: to * s}, How: how}}
+	}
+	const first = "n2 was stopped for 4s at 2s"
+	for _, tt := range []struct {
+		name   string
+		second nodeStall
+		want   []string
+	}{
+		{"n1 stops earlier", stall("n1", run.NodeStopped, 1, 6), []string{"n1 and n2 were stopped for 5s at 1s"}},
+		{"n3 stops longer", stall("n3", run.NodeStopped, 2, 7), []string{"n2 and n3 were stopped for 5s at 2s"}},
+		{"only half of the time", stall("n1", run.NodeStopped, 2, 4), []string{first, "n1 was stopped for 2s at 2s"}},
+		{"the same node again", stall("n2", run.NodeStopped, 2, 6), []string{first, first}},
+		{
+			"another node is throttled", stall("n1", run.NodeThrottled, 2, 6),
+			[]string{first, "n1 was throttled by a CPU quota for 4s at 2s"},
+		},
+		{"another node is down", stall("n1", run.NodeDown, 2, 6), []string{first}},
+	} {
+		rec := &record{testbed: testbedEvents{nodeStalls: []nodeStall{stall("n2", run.NodeStopped, 2, 6), tt.second}}}
+		var got []string
+		for _, d := range rec.nodeStalls() {
+			got = append(got, strings.TrimSuffix(d.why, ", not by a planned fault"))
+		}
+		checkSame(t, tt.name, got, tt.want)
+	}
+}
+
+func TestNodeStallIncludesElectionThatFollowsSoon(t *testing.T) {
+	const end = 2 * s
+	for _, tt := range []struct {
+		name  string
+		event run.Event
+		want  int64
+	}{
+		{"a new leader", run.Event{T: end + s, Type: run.LeaderChanged, Node: "n2"}, s},
+		{"a new leader too late", run.Event{T: end + int64(hangThreshold), Type: run.LeaderChanged, Node: "n2"}, 0},
+		{"a new leader before the end", run.Event{T: end - 1, Type: run.LeaderChanged, Node: "n2"}, 0},
+		{"the leader is lost", run.Event{T: end + s, Type: run.LeaderChanged}, 0},
+		{"another event", run.Event{T: end + s, Type: run.NodeReady, Node: "n2"}, 0},
+	} {
+		rec := &record{events: []run.Event{tt.event}}
+		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StoodData{Still: run.Still{End: end}, How: run.NodeFrozen}}}
+		checkSame(t, tt.name, rec.nodeStalls(), []disturbance{{
+			span: span{0, end}, source: sourceNodes, electionTime: tt.want,
+			why: "n1 was frozen for 2s at 0s, not by a planned fault",
+		}})
+	}
+}

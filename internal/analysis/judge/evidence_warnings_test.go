@@ -1,0 +1,73 @@
+package judge
+
+import (
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestReplicaIsUnexercisedIfItServedBeforeButNotAfterItsLastFault(t *testing.T) {
+	before := ackedPut(1, 1, 2)
+	elsewhere := ackedPut(8, 8, 9)
+	elsewhere.Node = "n2"
+	background := func(o history.Op) history.Op {
+		o.Phase = history.Background
+		return o
+	}
+	anyNode := plan.Load{Endpoints: plan.RouteAny}
+	for _, tt := range []struct {
+		name        string
+		load        plan.Load
+		ops         []history.Op
+		wantWarning bool
+	}{
+		{"nothing afterwards", anyNode, []history.Op{before}, true},
+		{"round robin", plan.Load{Endpoints: plan.RouteRoundRobin}, []history.Op{before}, true},
+		{"requests go to the leader", plan.Load{Endpoints: "leader"}, []history.Op{before}, false},
+		{"an HTTP load", plan.Load{Kind: plan.HTTPKind, Endpoints: plan.RouteAny}, []history.Op{before}, false},
+		{"nothing before either", anyNode, nil, false},
+		{"a request at the heal", anyNode, []history.Op{before, ackedPut(7, 7, 8)}, false},
+		{"a request just before the heal", anyNode, []history.Op{before, ackedPut(6, 6, 8)}, true},
+		{"a request to another node", anyNode, []history.Op{before, elsewhere}, true},
+		{"a failed request", anyNode, []history.Op{before, punctualOp(history.Put, history.Fail, 8, 9)}, true},
+		{"a background request", anyNode, []history.Op{before, background(ackedPut(8, 8, 9))}, false},
+		{"a background request to another node", anyNode, []history.Op{before, background(elsewhere)}, true},
+		{"requests to both nodes", anyNode, []history.Op{before, ackedPut(7, 7, 8), background(elsewhere)}, false},
+	} {
+		rec := newBareRecord(t, tt.ops...)
+		rec.plan.Load = tt.load
+		rec.nodes = plan.Target{Nodes: 2}.Layout()
+		var want []string
+		if tt.wantWarning {
+			want = []string{"n1 served no request after f1 net.loss was healed, so the checks say nothing about its " +
+				"state; lengthen timeline.recovery"}
+		}
+		faults := []run.Fault{{ID: "f1", Kind: "net.loss", Nodes: []string{"n1"}, Start: 5, End: 7}}
+		checkSame(t, tt.name, rec.unexercisedReplicaWarnings(faults), want)
+	}
+}
+
+func TestUsersClientProgramIsSuspectedOnlyInRunWithoutFaultsOrActions(t *testing.T) {
+	const warning = "no fault was injected, so check the outcomes of the client program (python3 client.py): " +
+		"it may report ok only for a request that the store acknowledged"
+	own := &plan.Program{Client: []string{"python3", "client.py"}}
+	for _, tt := range []struct {
+		name    string
+		program *plan.Program
+		event   run.EventType
+		want    string
+	}{
+		{"the user's client", own, run.NodeReady, warning},
+		{"a fault", own, run.FaultFired, ""},
+		{"an action", own, run.ActionStarted, ""},
+		{"a built-in target", nil, run.NodeReady, ""},
+		{"no client", &plan.Program{}, run.NodeReady, ""},
+		{"a built-in client", &plan.Program{Client: []string{"redis"}}, run.NodeReady, ""},
+	} {
+		rec := &record{events: []run.Event{{Type: tt.event}}}
+		rec.plan.Target.Program = tt.program
+		checkSame(t, tt.name, rec.clientProgramWarning(), tt.want)
+	}
+}

@@ -1,0 +1,121 @@
+package judge
+
+import (
+	"fmt"
+	"testing"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestEvaluatedExpectationHasItsLocationAndSubject(t *testing.T) {
+	for text, want := range map[string]expectationSubject{
+		"linearizable":                  subjectHistory,
+		"no acknowledged write is lost": subjectHistory,
+		"serializable":                  subjectHistory,
+		"max in recovery < 1s":          subjectMetric,
+		"max in recovery < 2x baseline": subjectRelativeMetric,
+		"max in recovery <":             subjectMetric,
+	} {
+		j, p := newTwoPhaseJudgement(t, text, nil)
+		j.rec.checker = registerChecker{}
+		e, subject := j.evaluate(p)
+		checkSame(t, text, subject, want)
+		checkSame(t, text, fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Text), "scenario.yaml:7: "+text)
+	}
+}
+
+func TestExpectationOnHistoryUsesCheckOfWorkload(t *testing.T) {
+	const durable = "no acknowledged write is lost"
+	for _, tt := range []struct {
+		workload, text string
+		check          string // the only check of the run, which is violated
+		wantText       string // "" if the expectation does not refer to a named check
+	}{
+		{"lease", "linearizable", "exclusive", "exclusive"},
+		{"queue", durable, "complete", "complete"},
+		{"txn", durable, "durable", durable},
+		{"txn", "snapshot-isolation", "snapshot isolation", "snapshot-isolation"},
+		{"txn", "errors = 0", "durable", ""},
+		{plan.HTTPKind, "linearizable", "linearizable", ""},
+	} {
+		j, p := newTwoPhaseJudgement(t, tt.text, nil)
+		j.rec.plan.Load.Kind = tt.workload
+		j.res.Checks = []run.Check{{Name: tt.check, Verdict: run.Violation, Why: "why"}}
+		var want run.Expectation
+		if tt.wantText != "" {
+			want = run.Expectation{Text: tt.wantText, File: "scenario.yaml", Line: 7, Verdict: run.Fail, Why: "why"}
+		}
+		got, ok := j.evaluateNamedCheck(p)
+		checkSame(t, tt.workload+": "+tt.text, got, want)
+		checkSame(t, tt.workload+": "+tt.text, ok, tt.wantText != "")
+	}
+}
+
+func TestOnlyFailedCheckCommandIsExcusedByInterruptedRun(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		check      run.Verdict
+		lastEvent  run.EventType
+		want       run.Verdict
+		wantReason run.Reason
+	}{
+		{"a command fails", run.Fail, run.RunEnded, run.Fail, run.CheckFailed},
+		{"a command fails in an interrupted run", run.Fail, run.Interrupted, run.Inconclusive, run.WasInterrupted},
+		{"a violation in an interrupted run", run.Violation, run.Interrupted, run.Fail, ""},
+		{"an undecided command", run.Inconclusive, run.Interrupted, run.Inconclusive, run.CheckFailed},
+	} {
+		j := &judgement{rec: newBareRecord(t), res: &run.Result{}}
+		j.rec.checker = registerChecker{}
+		j.rec.events = []run.Event{{Type: tt.lastEvent}}
+		j.res.Checks = []run.Check{{Name: "audit", Verdict: tt.check, Reason: run.CheckFailed}}
+		e, _ := j.evaluate(expectation{Sentence: expect.Sentence{Check: expect.Named, Name: "audit"}})
+		checkSame(t, tt.name, e.Verdict, tt.want)
+		checkSame(t, tt.name, e.Reason, tt.wantReason)
+	}
+}
+
+func TestTelemetryBelowItsLimitIsEvaluatedWithoutCorrection(t *testing.T) {
+	var samples []run.Sample
+	for at := s / 2; at < 20*s; at += s {
+		values := map[string]float64{run.ReplicationLag: 5}
+		samples = append(samples, run.Sample{T: at, Node: "n1", Source: run.ReplicationSource, Values: values})
+	}
+	for text, wantCorrected := range map[string]bool{
+		"max(lag) < 9":                       false,
+		"max(lag) > 9":                       false,
+		"max(lag) < 2":                       true,
+		"max(lag) > 2":                       true,
+		"max(lag) in recovery < 9x baseline": true,
+		"max in recovery < 1s":               true,
+	} {
+		j, p := newTwoPhaseJudgement(t, text, nil)
+		j.rec.fsys = telemetryOf(t, samples...)
+		j.rec.correction = &correction{}
+		checkSame(t, text, j.adjustedForTelemetry(p).rec.correction != nil, wantCorrected)
+	}
+}
+
+func TestActionsArePeriodsWhoseRecoveryTimeIsComputedOnlyIfExpected(t *testing.T) {
+	for text, wantComputed := range map[string]bool{"time_to_recover(a1) < 1s": true, "errors = 0": false} {
+		j, _ := newTwoPhaseJudgement(t, text, func(o *history.Op) {
+			if o.Due >= 11*s && o.Due < 14*s {
+				o.Outcome = history.Fail
+			}
+		})
+		j.res.Actions = []run.Action{
+			{ID: "a1", Kind: plan.Exec, Nodes: []string{"n1"}, Start: 11 * s, End: 12 * s, Verified: run.BitYes},
+		}
+		var source metric.Source
+		j.addTelemetryAndEntries(&source)
+		checkSame(t, text, source.Faults[0].Recovery > 0, wantComputed)
+		source.Faults[0].Recovery = 0
+		checkSame(t, text, source.Faults, []metric.Fault{{Fired: true, Fault: run.Fault{
+			ID: "a1", Kind: plan.Exec, Nodes: []string{"n1"}, Start: 11 * s, End: 12 * s, Bit: run.BitYes,
+			Healed: run.HealedYes,
+		}}})
+	}
+}

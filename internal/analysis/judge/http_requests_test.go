@@ -1,0 +1,106 @@
+package judge
+
+import (
+	"slices"
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestRequestKeptFailingIfStreakIsLongEnoughInCountAndTime(t *testing.T) {
+	const long = int64(loadResumeTimeout) / 2
+	for _, tt := range []struct {
+		name           string
+		streak, before int
+		lasted         int64
+		want           bool
+	}{
+		{"at all limits", minHangAttempts, minHangAttempts - 1, long, true},
+		{"too few failures", minHangAttempts - 1, 0, long, false},
+		{"as many failures as before the fault", minHangAttempts, minHangAttempts, long, false},
+		{"too short", minHangAttempts, 0, long - 1, false},
+	} {
+		tally := requestTally{failureStreak: tt.streak, maxStreakBeforeFault: tt.before, streakEnd: tt.lasted}
+		checkSame(t, tt.name, tally.keptFailing(), tt.want)
+	}
+}
+
+// newShopRecord returns an HTTP load of the requests "browse" and "pay" that ends at 20 s. A fault starts at 5 s.
+func newShopRecord(t *testing.T, ops ...history.Op) *record {
+	t.Helper()
+	rec := newBareRecord(t, ops...)
+	rec.plan.Load.Mix = []plan.Share{{Kind: "browse"}, {Kind: "pay"}}
+	rec.events = []run.Event{{T: 5 * s, Type: run.FaultFired}, {T: 20 * s, Type: run.LoadEnded}}
+	return rec
+}
+
+func servedRequest(kind history.Kind, at int64) history.Op {
+	return punctualOp(kind, history.OK, at, at+ms)
+}
+
+func failedPayment(at int64) history.Op {
+	o := punctualOp("pay", history.Fail, at, at+ms)
+	o.Error = "pay: HTTP 500"
+	return o
+}
+
+func TestFailureStreakCountsOnlyFailuresOutsideFaults(t *testing.T) {
+	const status = "HTTP 500"
+	unsent := failedPayment(s)
+	unsent.Return = unsent.Call
+	for _, tt := range []struct {
+		name string
+		ops  []history.Op
+		want requestTally
+	}{
+		{"an unknown request and an unsent one", []history.Op{servedRequest("other", s), unsent}, requestTally{}},
+		{"a failure during the fault", []history.Op{failedPayment(6 * s)}, requestTally{failed: 1, lastError: status}},
+		{"a failure as the load ends", []history.Op{failedPayment(20 * s)}, requestTally{failed: 1, lastError: status}},
+		{
+			"a streak that ends before the fault, and a later one",
+			[]history.Op{failedPayment(s), servedRequest("pay", 2*s), failedPayment(9 * s), failedPayment(10 * s)},
+			requestTally{
+				ok: 1, failed: 3, lastOK: 2 * s, failureStreak: 2, maxStreakBeforeFault: 1, streakStart: 9 * s,
+				streakEnd: 10 * s, lastError: status,
+			},
+		},
+		{
+			"a streak that ends as the fault starts",
+			[]history.Op{failedPayment(s), servedRequest("pay", 5*s)},
+			requestTally{ok: 1, failed: 1, lastOK: 5 * s, streakEnd: s, lastError: status},
+		},
+	} {
+		got := newShopRecord(t, tt.ops...).tallyRequests([]span{{0, 5 * s}, {8 * s, 20 * s}})
+		checkSame(t, tt.name, got, map[history.Kind]*requestTally{"browse": {}, "pay": &tt.want})
+	}
+}
+
+func TestHTTPLoadIsStalledIfOneRequestNeverSucceedsOrKeepsFailing(t *testing.T) {
+	stalled := func(start int64, why string) run.Progress {
+		return run.Progress{Verdict: progressStalled, Start: start, End: 20 * s, Why: why}
+	}
+	browse := []history.Op{servedRequest("browse", s)}
+	failures := []history.Op{failedPayment(9 * s), failedPayment(10 * s), failedPayment(11 * s)}
+	for _, tt := range []struct {
+		name string
+		ops  []history.Op
+		want run.Progress
+	}{
+		{"no request", nil, stalled(0, "no request was sent")},
+		{"only one failure", failures[:1], stalled(0, "request pay never succeeded in 1 attempts (HTTP 500)")},
+		{"two failures while browsing works", slices.Concat(browse, failures[:2]), run.Progress{Verdict: verdictOK}},
+		{
+			"three failures while browsing works", slices.Concat(browse, failures),
+			stalled(0, "request pay never succeeded in 3 attempts (HTTP 500)"),
+		},
+		{
+			"three failures after a success", slices.Concat([]history.Op{servedRequest("pay", 2*s)}, failures),
+			stalled(2*s, "request pay did not succeed from 2s to the end, and failed 3 times with no fault active "+
+				"(HTTP 500)"),
+		},
+	} {
+		checkSame(t, tt.name, newShopRecord(t, tt.ops...).httpProgress(nil), tt.want)
+	}
+}

@@ -1,0 +1,62 @@
+package judge
+
+import (
+	"testing"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestIndexOrdersEventsByTimeAndIsBuiltOnce(t *testing.T) {
+	healed := run.Event{T: 3, Type: run.FaultHealed, Fault: "f1"}
+	note := run.Event{T: 2, Type: run.Note}
+	fired := run.Event{T: 1, Type: run.FaultFired, Fault: "f1"}
+	rec := &record{events: []run.Event{healed, note, fired}}
+	first := rec.index()
+	checkSame(t, "all events", first.sortedEvents, []run.Event{fired, note, healed})
+	checkSame(t, "events by fault", first.byFault, map[string][]run.Event{"f1": {fired, healed}})
+	if rec.index() != first {
+		t.Error("the second call built another index")
+	}
+}
+
+func TestFaultIsActiveOnItsNodesFromShortlyBeforeUntilShortlyAfterItsEvents(t *testing.T) {
+	const slack = faultTimeSlackNanos
+	rec := &record{events: []run.Event{
+		{T: 10 * s, Type: run.FaultFired, Fault: "long", Nodes: []string{"n1>n2"}},
+		{T: 12 * s, Type: run.FaultFired, Fault: "short", Nodes: []string{"n3"}},
+		{T: 13 * s, Type: run.FaultHealed, Fault: "short"},
+		{T: 20 * s, Type: run.FaultHealed, Fault: "long"},
+		{T: 30 * s, Type: run.TriggerFired, Fault: "unhealed", Data: run.Pack(run.Trigger{At: 30 * s, Node: "n2"})},
+		{T: 32 * s, Type: run.FaultFired, Fault: "unhealed", Nodes: []string{"n1"}},
+		{T: 40 * s, Type: run.TriggerExpired, Fault: "expired", Data: run.Pack(run.Trigger{})},
+	}}
+	rec.plan.Faults = []plan.Fault{
+		{ID: "unhealed", Kind: "disk.delay"},
+		{ID: "short", Kind: "cpu.limit"},
+		{ID: "long", Kind: "net.loss"},
+		{ID: "expired", Kind: "memory.limit"},
+	}
+	for _, tt := range []struct {
+		name, node, family string
+		at                 int64
+		want               bool
+	}{
+		{"at the earliest time", "n1", "net", 10*s - slack, true},
+		{"before that", "n1", "net", 10*s - slack - 1, false},
+		{"at the latest time", "n1", "net", 20*s + slack, true},
+		{"after that", "n1", "net", 20*s + slack + 1, false},
+		{"at the other end of the link", "n2", "net", 15 * s, true},
+		{"on another node", "n3", "net", 15 * s, false},
+		{"on any node", "", "net", 15 * s, true},
+		{"a short fault that ended during a long one", "n3", "cpu", 15 * s, false},
+		{"a fault that was never healed", "n1", "disk", 99 * s, true},
+		{"a trigger holds its node", "n2", "process", 31 * s, true},
+		{"the trigger has released its node", "n2", "process", 33 * s, false},
+		{"a fault that was never injected", "", "memory", 15 * s, false},
+		{"a trigger that never fired", "", "process", 0, false},
+	} {
+		got := rec.isFaultActive(tt.node, run.Still{Start: tt.at, End: tt.at}, []string{tt.family})
+		checkSame(t, tt.name, got, tt.want)
+	}
+}
