@@ -129,7 +129,11 @@ func regainedFraction(before, slow, fixed *run.Pace) (lost string, share *float6
 // end of the fix to the time until, and records the outcome in f.
 func (rec *record) verifyLoadReduction(f *run.Fix, until int64) {
 	share := float64(0)
+	first := allTime.end // planned time of the first load reduction
 	for _, p := range rec.plan.Fixes {
+		if p.Kind == f.Kind {
+			first = min(first, int64(p.At))
+		}
 		if p.ID == f.ID {
 			share = p.Params.Float("to") / 100
 		}
@@ -141,7 +145,6 @@ func (rec *record) verifyLoadReduction(f *run.Fix, until int64) {
 			f.TookHold = run.BitYes
 		}
 	}
-	first := int64(rec.plan.Load.Thin[0].At)
 	switch dueBefore, dueAfter := rec.countDue(0, first), rec.countDue(f.Done, until); {
 	case until <= f.Done || dueBefore < minOpsForP99 || dueAfter == 0:
 		f.Why = "too few operations to verify it"
@@ -152,7 +155,8 @@ func (rec *record) verifyLoadReduction(f *run.Fix, until int64) {
 		setOutcome(clients <= maxClients, "%d of %d clients stayed active", clients, rec.plan.Load.Clients)
 	default:
 		got := float64(dueAfter) / float64(until-f.Done) / (float64(dueBefore) / float64(first))
-		if fullLoad := rec.plan.Load.Calibrated(rec.testbed.loadStart.MaxPerS); fullLoad.Entries != nil {
+		if started := rec.testbed.loadStart; started != nil && rec.plan.Load.Entries != nil {
+			fullLoad := rec.plan.Load.Calibrated(started.MaxPerS)
 			fullLoad.Thin = nil
 			got = float64(dueAfter) / fullLoad.Requested(time.Duration(f.Done), time.Duration(until))
 		}

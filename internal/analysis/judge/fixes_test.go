@@ -262,3 +262,19 @@ func TestUnverifiedFixIsReportedWithItsCause(t *testing.T) {
 	checkSame(t, "without effect", unverifiedFixFinding(&fix),
 		finding{run.FixNotSeen, "a fix had no effect: fix1 leader.move: n2 still leads"})
 }
+
+func TestLoadReductionIsVerifiedEvenIfRunFilesAreIncomplete(t *testing.T) {
+	for name, edit := range map[string]func(*record){
+		"the plan lacks load.thin": func(rec *record) { rec.plan.Load.Thin = nil },
+		"the load has no start event": func(rec *record) {
+			rec.plan.Load.Entries = []plan.LoadEntry{{Start: time.Second, End: 2 * time.Second}}
+			rec.testbed.loadStart = nil
+		},
+	} {
+		rec := newHalvedLoadRecord(t, 100, 50, 8)
+		edit(rec)
+		fix := run.Fix{ID: "fix1", Kind: "load.thin", Done: 10 * s}
+		rec.verifyLoadReduction(&fix, 20*s)
+		checkSame(t, name, fix.Why, "50 % of the full load was scheduled")
+	}
+}
