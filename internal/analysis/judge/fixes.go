@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"brownout/internal/history"
@@ -32,10 +31,8 @@ func (rec *record) fixResults(phases []run.Phase) (out []run.Fix) {
 		rec.readFixEvents(&f)
 		out = append(out, f)
 	}
-	byTime := slices.Clone(out)
-	slices.SortStableFunc(byTime, func(a, b run.Fix) int { return cmp.Compare(a.At, b.At) })
 	for i := range out {
-		until := rec.measureFixEffect(&out[i], byTime, phases)
+		until := rec.measureFixEffect(&out[i], out, phases)
 		if out[i].Kind == "load.thin" && out[i].Done > 0 {
 			rec.verifyLoadReduction(&out[i], until)
 		}
