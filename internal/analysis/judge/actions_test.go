@@ -76,6 +76,7 @@ func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
 		punctualOp(history.Put, history.Fail, 2*s-1, 2*s+ms), // due before the action
 		punctualOp(history.Put, history.Fail, 2*s, 2*s+ms),
 		ackedPut(3*s, 3*s, 3*s+ms),
+		ackedPut(3*s, 3*s, 3*s+2*ms),
 		ackedPut(3*s, 3*s, 3500*ms),                        // later than the timeout
 		punctualOp(history.Put, history.Fail, 4*s, 4*s+ms), // due after the action
 	)

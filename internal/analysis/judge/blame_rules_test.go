@@ -348,3 +348,10 @@ func TestFaultsFromLastOneOnFailedNodeAreMarkedNotRecovered(t *testing.T) {
 		checkSame(t, tt.name, faults, want)
 	}
 }
+
+func TestAbortedTransactionIsNoAcknowledgedWrite(t *testing.T) {
+	o := history.Op{Kind: history.Transact, Outcome: history.OK}
+	checkSame(t, "committed", isAcknowledgedWrite(&o), true)
+	o.Error = history.ErrAborted.Error()
+	checkSame(t, "aborted", isAcknowledgedWrite(&o), false)
+}

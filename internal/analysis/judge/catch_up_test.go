@@ -21,7 +21,6 @@ func stillBehindAfter(node string, took int64) metric.Reading {
 	return metric.Reading{Of: node, Value: float64(took), Low: float64(took), High: math.Inf(1)}
 }
 
-// faultOnN1HealedAt2s is the only fault of the tests in this file.
 var faultOnN1HealedAt2s = []metric.Fault{{Fault: run.Fault{Nodes: []string{"n1"}, Start: s, End: 2 * s}}}
 
 func TestNodeHasCaughtUpWhenItReachesLeadersPreviousPosition(t *testing.T) {

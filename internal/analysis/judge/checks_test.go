@@ -167,3 +167,14 @@ func TestOnlyFirstLostWriteKeepsItsBriefText(t *testing.T) {
 		Lost: []run.LostWrite{{Op: 1, Key: "a", Text: "long", Brief: "short"}, {Op: 2}},
 	})
 }
+
+func TestStaleReadIsReportedWithItsOperationsAndTheWriteItMissed(t *testing.T) {
+	file := opLine(1, "put", `"value":"v1"`) + opLine(2, "put", `"value":"v2"`) + opLine(3, "get", `"result":"v1"`)
+	c := checkKeyValueHistory(t, file).Consistency
+	got := run.Consistency{Conflicts: c.Conflicts, IllegalKeys: c.IllegalKeys, Why: c.Why}
+	checkSame(t, "summary", got, run.Consistency{
+		Conflicts: 1, IllegalKeys: 1, Why: "1 of 1 keys are not linearizable, 1 conflicts",
+	})
+	checkSame(t, "missed write", c.Violations[0].Overtaken, &run.Overtaken{Op: 3, Write: 2})
+	checkSame(t, "operations of the counterexample", len(c.Violations[0].Core), 3)
+}

@@ -45,11 +45,12 @@ func TestNumbersInErrorTextBecomePlaceholders(t *testing.T) {
 	}
 }
 
-func TestErrorTallyIgnoresEmptyErrorsAndRanksByCount(t *testing.T) {
+func TestErrorTallyIgnoresEmptyErrorsAndAbortsAndRanksByCount(t *testing.T) {
 	var all errorTally
 	for _, text := range []string{"", "busy", "no leader", "no leader"} {
 		all.add(&history.Op{Outcome: history.Fail, Error: text})
 	}
+	all.add(&history.Op{Outcome: history.Fail, Error: history.ErrAborted.Error()})
 	checkSame(t, "errors", all.mostCommon(), []run.ClientError{
 		{Outcome: "fail", Text: "no leader", Count: 2},
 		{Outcome: "fail", Text: "busy", Count: 1},

@@ -71,6 +71,7 @@ func TestPhaseIsClientLimitedIfMostlyQueuedOrOperationsWereNeverSent(t *testing.
 		{"queued for half of the time", []history.Op{ackedPut(s, 1500*ms, 1501*ms)}, nil, nil},
 		{"a closed loop", []history.Op{unsent}, func(rec *record, _ *run.Phase) { rec.plan.Load.Closed = true }, nil},
 		{"no stall times", []history.Op{unsent}, func(rec *record, _ *run.Phase) { rec.testbed.load = nil }, nil},
+		{"an empty phase", queued, func(_ *record, p *run.Phase) { p.End = p.Start }, nil},
 		{"the warm-up", queued, func(_ *record, p *run.Phase) { p.Name = "warmup" }, nil},
 		{
 			"operations at the edges of the phase",

@@ -6,6 +6,7 @@ import (
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -245,4 +246,22 @@ func TestExcusedExpectationMarksHostOrLoadAsItsCause(t *testing.T) {
 			t.Errorf("%s: the load's reason %q is not that of the expectation, %q", tt.name, why, e.Why)
 		}
 	}
+}
+
+func TestCorrectionAppliesToRecoveryTimeOfFault(t *testing.T) {
+	j, p := newTwoPhaseJudgement(t, "time_to_recover(f1) < 1s", func(o *history.Op) {
+		if o.Due >= 11*s && o.Due < 14*s {
+			o.Outcome = history.Fail
+		}
+	})
+	j.rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "net.loss"}}
+	j.rec.events = []run.Event{
+		{T: 10 * s, Type: run.FaultFired, Fault: "f1"},
+		{T: 11 * s, Type: run.FaultMeasured, Fault: "f1", Bit: run.BitYes},
+		{T: 11 * s, Type: run.FaultHealed, Fault: "f1"},
+		{T: 11 * s, Type: run.FaultVerified, Fault: "f1", Healed: run.HealedYes},
+	}
+	j.res.Faults = j.rec.faultResults(j.res.Phases)
+	checkSame(t, "as measured", j.verdictWithCorrection(p, nil), run.Fail)
+	checkSame(t, "without a stall", j.verdictWithCorrection(p, &correction{stalls: []span{{11 * s, 14 * s}}}), run.Pass)
 }

@@ -31,6 +31,16 @@ func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
 			why: "brownout itself stalled for 1s at 4s and could not monitor the nodes",
 		},
 	})
+	rec.testbed.hostPhases[0].Parts = []run.HostPart{
+		{Still: second(6), ForeignCPU: 0.5},
+		{Still: second(5), Throttled: 0.5},
+	}
+	var added []disturbanceSource
+	for _, d := range rec.findDisturbances()[4:] {
+		added = append(added, d.source)
+	}
+	checkSame(t, "a quota and busy CPUs", added, []disturbanceSource{sourceQuota, sourceHostCPU})
+
 	rec.testbed.load.StillLeast = 0
 	checkSame(t, "an older run without stall times", rec.findDisturbances(), nil)
 }

@@ -16,7 +16,7 @@ func TestEvaluatedExpectationHasItsLocationAndSubject(t *testing.T) {
 		"linearizable":                  subjectHistory,
 		"no acknowledged write is lost": subjectHistory,
 		"serializable":                  subjectHistory,
-		"max in recovery < 1s":          subjectMetric,
+		" MAX  in recovery<1s ":         subjectMetric,
 		"max in recovery < 2x baseline": subjectRelativeMetric,
 		"max in recovery <":             subjectMetric,
 	} {
@@ -118,4 +118,11 @@ func TestActionsArePeriodsWhoseRecoveryTimeIsComputedOnlyIfExpected(t *testing.T
 			Healed: run.HealedYes,
 		}}})
 	}
+}
+
+func TestCatchUpTimeIsMeasuredFromTelemetry(t *testing.T) {
+	j := &judgement{rec: &record{fsys: telemetryOf(t, positionSample("n1", 3*s, 10, 10))}, res: &run.Result{}}
+	var source metric.Source
+	j.addTelemetryAndEntries(&source)
+	checkSame(t, "reading", source.CatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpAfter("n1", s))
 }

@@ -219,7 +219,8 @@ func TestLoadReductionIsVerifiedIfLoadFellAtLeastHalfAsFarAsRequested(t *testing
 		entries                []plan.LoadEntry
 		want                   run.Fix
 	}{
-		{"halfway to the requested load", 100, 75, 8, false, nil, scheduled(75, run.BitYes)},
+		// These counts make the share exactly 0.75 in floating point.
+		{"halfway to the requested load", 104, 78, 8, false, nil, scheduled(75, run.BitYes)},
 		{"less than halfway", 100, 76, 8, false, nil, scheduled(76, run.BitNo)},
 		{"a load entry doubles the full load", 100, 100, 8, false, doubled, scheduled(50, run.BitYes)},
 		{"too few operations before", 99, 50, 8, false, nil, tooFew},

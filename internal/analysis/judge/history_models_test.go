@@ -62,11 +62,11 @@ func TestRangeReadOfUnsortedFileIsChecked(t *testing.T) {
 
 func TestErrorInHistoryFileNamesLineDespiteRangeReads(t *testing.T) {
 	put := opLine(1, "put", `"value":"v1"`)
-	file := put + failedRangeLine(2) + put + failedRangeLine(4)
+	file := put + failedRangeLine(2) + failedRangeLine(3) + put + failedRangeLine(5)
 	for _, model := range []historyformat.Model{historyformat.KV, historyformat.Watch} {
 		_, err := History(t.Context(), strings.NewReader(file), historyformat.Options{Model: model}, Options{})
-		if err == nil || !strings.HasPrefix(err.Error(), "line 3: operation 1: ") {
-			t.Errorf("model %s: error %v, want one for operation 1 in line 3", model, err)
+		if err == nil || !strings.HasPrefix(err.Error(), "line 4: operation 1: ") {
+			t.Errorf("model %s: error %v, want one for operation 1 in line 4", model, err)
 		}
 	}
 }
@@ -106,4 +106,12 @@ func TestConsistencyHasVerdictAndReasonOfWorstCheck(t *testing.T) {
 			Verdict: string(tt.want), Why: tt.wantWhy, Violations: []run.Conflict{}, Checks: checks,
 		})
 	}
+}
+
+func TestWorkloadHistoryIsNotJudgedIfOperationsWereNotKept(t *testing.T) {
+	f := newHistoryFile(checker.NewKeyValue(), historyformat.Lease, Assumptions{})
+	defer f.kv.Close()
+	f.numOps = 1 // an operation was read, but the checker does not hold it
+	_, err := f.checkWorkload(t.Context(), &historyformat.History{})
+	checkSame(t, "error", fmt.Sprint(err), "cannot keep the history in a temporary file: check the space in $TMPDIR")
 }

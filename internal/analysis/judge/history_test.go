@@ -89,7 +89,7 @@ func mustCheckHistory(t *testing.T, file string, format historyformat.Options, a
 
 func TestViolationHasWeakerLevelsOnlyIfHistoryHasTimes(t *testing.T) {
 	type summary struct {
-		Format                   string
+		Format, Model            string
 		Untimed, UntimedConflict bool
 		StaleReads               []int // for each level
 	}
@@ -98,12 +98,12 @@ func TestViolationHasWeakerLevelsOnlyIfHistoryHasTimes(t *testing.T) {
 	}
 	own := opLine(1, "put", `"value":"v1"`) + opLine(2, "put", `"value":"v2"`) + opLine(3, "get", `"result":"v1"`)
 	for file, want := range map[string]summary{
-		own:           {"brownout", false, false, []int{1}},
-		staleRead(10): {"edn", false, false, []int{1}},
-		staleRead(0):  {"edn", true, true, nil},
+		own:           {"brownout", "kv", false, false, []int{1}},
+		staleRead(10): {"edn", "cas-register", false, false, []int{1}},
+		staleRead(0):  {"edn", "cas-register", true, true, nil},
 	} {
 		c := mustCheckHistory(t, file, historyformat.Options{}, Assumptions{})
-		got := summary{Format: c.Format, Untimed: c.Untimed, UntimedConflict: c.Violations[0].Untimed}
+		got := summary{Format: c.Format, Model: c.Model, Untimed: c.Untimed, UntimedConflict: c.Violations[0].Untimed}
 		for _, level := range c.Levels {
 			got.StaleReads = append(got.StaleReads, level.Stale)
 		}
@@ -179,4 +179,11 @@ func TestHistoryPassesOnlyIfAllOfItsChecksDo(t *testing.T) {
 	} {
 		checkSame(t, tt.name, ConsistencyVerdict(tt.c), tt.want)
 	}
+}
+
+func TestReadsOfOldEtcdRevisionsAreCounted(t *testing.T) {
+	const file = `{"ClientId":1,"Input":{"Type":"range","Range":{"Start":"a","Revision":1}},"Call":1,` +
+		`"Output":{"Range":{"KVs":[],"Count":0},"Revision":9},"Return":2}`
+	c := mustCheckHistory(t, file, historyformat.Options{Format: historyformat.Etcd}, Assumptions{})
+	checkSame(t, "old reads", c.OldReads, 1)
 }

@@ -47,3 +47,9 @@ func TestInstantaneousFaultTakesOutcomeOfNextOperation(t *testing.T) {
 		checkSame(t, tt.name, []int{faults[0].Overlap, faults[0].Answered}, []int{tt.wantOverlap, tt.wantAnswered})
 	}
 }
+
+func TestLastingFaultDoesNotOverlapNextOperation(t *testing.T) {
+	faults := []run.Fault{{Kind: "net.delay", Provider: "wire", End: 5}}
+	newBareRecord(t, ackedPut(6, 6, 7)).countInstantFaultOverlaps(faults)
+	checkSame(t, "overlap", faults[0].Overlap, 0)
+}
