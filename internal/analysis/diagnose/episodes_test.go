@@ -53,3 +53,235 @@ func TestSlowdownEvidenceIsWeakUnlessWaitIsLongOrSevere(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitOnAllNodesOrSmallRiseOfCPUTimeMayBeNoise(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		wait stateWait
+		want bool
+	}{
+		{"all disks", stateWait{state: run.InDisk, onAllNodes: true}, true},
+		{"one disk", stateWait{state: run.InDisk, rawWait: 1, baseline: 2}, false},
+		{"CPU time rose a little", stateWait{state: run.OnCPU, rawWait: 3, baseline: 2}, true},
+		{"CPU time tripled", stateWait{state: run.OnCPU, rawWait: 4, baseline: 2}, false},
+	} {
+		wantSame(t, tt.name, tt.wait.mayBeNoise(), tt.want)
+	}
+}
+
+func TestEpisodeOnLinkBelongsToNoNode(t *testing.T) {
+	wantSame(t, "link", stateWait{state: run.OnLink, node: "n1"}.episodeCause(), cause{state: run.OnLink})
+	wantSame(t, "disk", stateWait{state: run.InDisk, node: "n1"}.episodeCause(), cause{run.InDisk, "n1"})
+}
+
+func spansOfEpisodes(all []waitEpisode) (out []span) {
+	for _, e := range all {
+		out = append(out, e.span)
+	}
+	return out
+}
+
+// In each case the rise is at a threshold or just below it. The scan windows at the edges see only half of the rise, so
+// an episode starts one scan step after its fault.
+func TestEpisodeNeedsLargeAndLongEnoughRise(t *testing.T) {
+	fault := []span{secs(4, 6)}
+	found := []span{secs(4.25, 6)}
+	for _, tt := range []struct {
+		name        string
+		latency     int64
+		usual, rise float64 // fsync latency
+		allNodes    bool
+		faults      []span
+		want        []span
+	}{
+		{"ten times a small wait", 20e6, 1e5, 1e6, false, fault, found},
+		{"nine times a small wait", 20e6, 1e5, 9e5, false, fault, nil},
+		{"ten times a small wait on all nodes", 20e6, 1e5, 1e6, true, fault, nil},
+		{"twice the usual wait", 1e6, 1e6, 2e6, false, fault, found},
+		{"less than twice the usual wait", 1e6, 1e6, 19e5, false, fault, nil},
+		{"15 % of the latency", 20e6, 1e6, 3e6, false, fault, found},
+		{"14 % of the latency", 20e6, 1e6, 28e5, false, fault, nil},
+		{"three times the usual wait on all nodes", 1e6, 1e6, 3e6, true, fault, found},
+		{"less on all nodes", 1e6, 1e6, 29e5, true, fault, nil},
+		{"a small rise for 1.5 s", 1e6, 25e4, 5e5, false, []span{secs(4, 5.75)}, []span{secs(4.25, 5.75)}},
+		{"a small rise for less", 1e6, 25e4, 5e5, false, []span{secs(4, 5.5)}, nil},
+		{"a significant rise for 1 s", 1e6, 5e5, 1e6, false, []span{secs(4, 5.25)}, []span{secs(4.25, 5.25)}},
+		{"a significant rise for 0.5 s", 1e6, 5e5, 1e6, false, []span{secs(4, 4.75)}, nil},
+		{"the cause returns after 2 s", 1e6, 1e6, 2e6, false, []span{secs(1, 2), secs(4, 5)}, []span{secs(1.25, 5)}},
+		{
+			"the cause returns later, until the end", 1e6, 1e6, 2e6, false,
+			[]span{secs(4.5, 5.75), secs(8.75, 10)},
+			[]span{secs(4.75, 5.75), secs(9, 10)},
+		},
+	} {
+		r := scriptedRun{seconds: 10, latency: tt.latency, calls: onEveryNode(allAlong, fsyncCalls, tt.usual)}
+		for _, s := range tt.faults {
+			r.calls = append(r.calls, onEveryNode(s, fsyncCalls, tt.rise)[:1+2*btoi(tt.allNodes)]...)
+		}
+		wantSame(t, tt.name, spansOfEpisodes(r.observed().findEpisodes(nil)), tt.want)
+	}
+}
+
+func TestSmallerRiseSufficesForWaitThatCannotBeNoise(t *testing.T) {
+	for rise, want := range map[float64][]span{5e5: {secs(4.25, 6)}, 4e5: nil} {
+		o := scriptedRun{seconds: 10, latency: 20e6}.observed()
+		rtts := slices.Repeat([]float64{1e6}, 41)
+		for i := 16; i < 24; i++ { // from 4 s to 6 s
+			rtts[i] += rise
+		}
+		o.nodes["n1"]["link.to_client_ns"] = seriesEvery(scanStep, rtts...)
+		wantSame(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), want)
+	}
+}
+
+func TestEvenBriefPauseIsEpisode(t *testing.T) {
+	o := scriptedRun{seconds: 10}.observed()
+	o.stalls = map[string][]run.StoodData{"n1": {stallOf(run.NodeStopped, secs(4, 4.25))}}
+	wantSame(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), []span{secs(4, 4.5)})
+}
+
+func TestEpisodesAreComparedOnlyWithTimeThatWasNotSlow(t *testing.T) {
+	o := slowLeaderDisk(10, secs(1, 10)).observed()
+	wantSame(t, "the slow period is known", spansOfEpisodes(o.findEpisodes([]span{secs(1, 10)})), []span{secs(1, 10)})
+	wantSame(t, "the fault counts as usual", o.findEpisodes(nil), nil)
+	wantSame(t, "all time was slow", o.findEpisodes([]span{allAlong}), nil)
+}
+
+func TestEpisodesAreSortedStrongestFirst(t *testing.T) {
+	r := slowLeaderDisk(20, secs(2, 4), secs(12, 14))
+	r.calls = append(r.calls, scriptedCalls{secs(12, 14), "n1", fsyncCalls, 1e6})
+	wantSame(t, "episodes", spansOfEpisodes(r.observed().findEpisodes(nil)), []span{secs(12, 14.25), secs(2, 4.25)})
+}
+
+func TestMergingWindowsDropsWeakEdges(t *testing.T) {
+	merged := func(waits ...float64) waitEpisode {
+		var windows []waitEpisode
+		for i, ns := range waits {
+			from := int64(i) * scanStep
+			windows = append(windows, waitEpisode{span: span{from, from + scanWindow}, rawWait: ns, ns: ns / 2})
+		}
+		return mergeWindows(windows)
+	}
+	wantSame(t, "weak edges", merged(1, 30, 50, 1), waitEpisode{span: secs(0.5, 1), rawWait: 40, ns: 20})
+	wantSame(t, "an eighth of the mean", merged(1, 15), waitEpisode{span: secs(0.25, 0.75), rawWait: 8, ns: 4})
+}
+
+func TestTypicalAccountIgnoresUnknownValuesAndFollowsLeader(t *testing.T) {
+	var accounts []*timeAccount
+	for _, v := range []float64{0, 0, 1, 2, 3, 4} {
+		a := sketchAccount(v, waitAt("n1", fsyncMeter, v)...)
+		a.hostFsyncLatency = v
+		a.otherProcessCPUs = v
+		accounts = append(accounts, a)
+	}
+	accounts[0].nodes["n1"].readings[indexOfMeter(fsyncMeter)].known = false
+	base := typicalAccount(accounts, "n2")
+	wantSame(t, "latency", base.latency, 2)
+	wantSame(t, "fsync latency of the host", base.hostFsyncLatency, 3)
+	wantSame(t, "CPUs of other processes", base.otherProcessCPUs, 2)
+	wantSame(t, "allowed CPUs", base.nodes["n1"].allowedCPUs, 4)
+	wantSame(t, "the new leader", base.reading("n2", indexOfMeter(fsyncMeter)), meterReading{known: true, wait: 1})
+	wantSame(t, "the old leader", base.reading("n1", indexOfMeter(fsyncMeter)), meterReading{})
+}
+
+func TestEvidenceOfExactlyOneAndHalfSecondsIsWeak(t *testing.T) {
+	g := slowdownCandidate{span: span{0, minSlowdownLength}, episodes: []waitEpisode{{}}}
+	wantSame(t, "weak", g.hasWeakEvidence(), true)
+}
+
+// A candidateOutline describes a [slowdownCandidate] by the waits of its episodes.
+type candidateOutline struct {
+	span
+	severe bool
+	waits  []float64
+}
+
+func severeOutline(from, to float64, waits ...float64) candidateOutline {
+	return candidateOutline{secs(from, to), true, waits}
+}
+
+func mildOutline(from, to float64, waits ...float64) candidateOutline {
+	return candidateOutline{secs(from, to), false, waits}
+}
+
+func outlinesOf(all []*slowdownCandidate) (out []candidateOutline) {
+	for _, g := range all {
+		outline := candidateOutline{span: g.span, severe: g.severe}
+		for _, e := range g.episodes {
+			outline.waits = append(outline.waits, e.ns)
+		}
+		out = append(out, outline)
+	}
+	return out
+}
+
+func TestEpisodesAndSlowPeriodsAreGroupedIntoCandidates(t *testing.T) {
+	type episodes = []waitEpisode
+	type outlines = []candidateOutline
+	wait := func(from, to, ns float64) waitEpisode { return waitEpisode{span: secs(from, to), ns: ns} }
+	at := func(from, to float64) []span { return []span{secs(from, to)} }
+	twice := []span{secs(0, 1), secs(2.5, 3.5)}
+	for _, tt := range []struct {
+		name             string
+		episodes         episodes
+		severe, moderate []span
+		want             outlines
+	}{
+		{
+			"episodes overlap by a third",
+			episodes{wait(4, 10, 3), wait(0, 6, 2)},
+			nil, nil,
+			outlines{mildOutline(0, 6, 2), mildOutline(4, 10, 3)},
+		},
+		{"episodes overlap more", episodes{wait(0, 6, 3), wait(3, 9, 2)}, nil, nil, outlines{mildOutline(0, 9, 3, 2)}},
+		{"a weak episode", episodes{wait(0, 6, 3), wait(3, 9, 1)}, nil, nil, outlines{mildOutline(0, 6, 3, 1)}},
+		{"mostly severe", episodes{wait(0, 6, 1)}, at(2, 6), at(0, 6), outlines{severeOutline(0, 6, 1)}},
+		{"half severe", episodes{wait(0, 6, 1)}, at(3, 6), at(0, 6), outlines{mildOutline(0, 6, 1)}},
+		{"an episode covers half", episodes{wait(0, 5, 1)}, at(0, 10), nil, outlines{severeOutline(0, 5, 1)}},
+		{
+			"episodes cover less, and an outage is elsewhere",
+			episodes{wait(20, 24, 9e8), wait(1, 2, 1), wait(8, 12, 2)},
+			at(0, 10), nil,
+			outlines{severeOutline(0, 12, 2, 1), mildOutline(20, 24, 9e8)},
+		},
+		{"an outage", episodes{wait(4, 6, 251e6)}, at(0, 10), nil, outlines{severeOutline(4, 6, 251e6)}},
+		{"nearly an outage", episodes{wait(4, 6, 250e6)}, at(0, 10), nil, outlines{severeOutline(0, 10, 250e6)}},
+		{"inside a moderate period", episodes{wait(4, 6, 1)}, nil, at(0, 10), outlines{mildOutline(0, 10, 1)}},
+		{"at the edge of a moderate period", episodes{wait(8, 12, 1)}, nil, at(0, 10), outlines{mildOutline(8, 12, 1)}},
+		{"severe inside a moderate period", nil, at(4, 6), at(0, 10), outlines{severeOutline(4, 6)}},
+		{"severe periods 1.5 s apart", nil, twice, nil, outlines{severeOutline(0, 3.5)}},
+		{"moderate periods 1.5 s apart", nil, nil, twice, outlines{mildOutline(0, 1), mildOutline(2.5, 3.5)}},
+		{"an episode between severe periods", episodes{wait(1, 2.5, 1)}, twice, nil, outlines{mildOutline(1, 2.5, 1)}},
+	} {
+		wantSame(t, tt.name, outlinesOf(groupIntoCandidates(tt.episodes, tt.severe, tt.moderate)), tt.want)
+	}
+}
+
+func TestSevereFragmentsAndBacklogsAreMerged(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		first, second candidateOutline
+		merged        bool
+	}{
+		{"a backlog without an episode", severeOutline(0, 4, 2), severeOutline(4.5, 9), true},
+		{"a second apart", severeOutline(0, 4, 2), severeOutline(5, 9), false},
+		{"the first is mild", mildOutline(0, 4, 2), severeOutline(4.5, 9), false},
+		{"the second is mild", severeOutline(0, 4, 2), mildOutline(4.5, 9), false},
+		{"both are long and have episodes", severeOutline(0, 4, 2), severeOutline(4.5, 9, 1), false},
+		{"one lasts only 2.5 s", severeOutline(0, 4, 2), severeOutline(4.5, 7, 1), true},
+	} {
+		want := []candidateOutline{tt.first, tt.second}
+		var all []*slowdownCandidate
+		for _, outline := range want {
+			g := &slowdownCandidate{span: outline.span, severe: outline.severe}
+			for _, ns := range outline.waits {
+				g.episodes = append(g.episodes, waitEpisode{ns: ns})
+			}
+			all = append(all, g)
+		}
+		if tt.merged {
+			want = []candidateOutline{{span{0, tt.second.to}, true, slices.Concat(tt.first.waits, tt.second.waits)}}
+		}
+		wantSame(t, tt.name, outlinesOf(mergeFragments(all)), want)
+	}
+}

@@ -139,3 +139,146 @@ func TestProcessDiagnosisFailsWithoutSamples(t *testing.T) {
 		t.Errorf("got %v, want %v", err, ErrTooShort)
 	}
 }
+
+func mustDiagnoseInspection(t *testing.T, in *Inspection) run.Diagnosis {
+	t.Helper()
+	d, err := in.Diagnose()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+func TestInspectionReportsResourcesOverLimitByCost(t *testing.T) {
+	paths := []Path{pathWithRTT("a", 1e5, 4e6), {Peer: "idle"}}
+	in := newInspection(Process{Name: "n1", Paths: paths, Unanswered: []Unanswered{{Port: 80, Age: time.Second}}},
+		metricRates{"sched.busiest_run_ns": 9e8, "sched.stopped": 1, "link.to_n2_ns": 5e4})
+	d := mustDiagnoseInspection(t, in)
+	wantSame(t, "text", d.Text, "pause on n1, then cpu on n1 (observed for 5s, no baseline)")
+	for _, s := range d.Suspects {
+		wantSame(t, "end of "+s.Culprit, s.End, 5e9)
+	}
+	wantSame(t, "method", d.Method, run.ByMeters)
+	wantSame(t, "reason for the method", d.MethodWhy, reasonNotTraced)
+	wantSame(t, "notes on the RTT and on the unanswered request", len(d.Missing), 2)
+	a := d.Accounts[0]
+	wantSame(t, "saturated", a.Nodes[0].Saturated, []string{run.CulpritCPU, run.CulpritPause})
+	wantSame(t, "links", a.Links, []run.LinkAccount{{Node: "n1", Peer: "a", Delay: 1e5}})
+	wantSame(t, "source of the parts", a.Source, "")
+	wantSame(t, "parts", a.Parts, nil)
+}
+
+func TestInspectionNeedsEachRunningProcessForMinimumTime(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		length int64
+		other  Process // has no samples
+		want   error
+	}{
+		{"just long enough", 300e6, Process{Name: "gone", Exited: 1}, nil},
+		{"too short", 299e6, Process{Name: "gone", Exited: 1}, ErrTooShort},
+		{"a running process without samples", 300e6, Process{Name: "unseen"}, ErrTooShort},
+	} {
+		in := &Inspection{Processes: []Process{{Name: "n1"}, tt.other}}
+		for _, at := range []int64{1e9, 1e9 + tt.length} {
+			values := map[string]float64{"run_ns": 0}
+			in.Samples = append(in.Samples, run.Sample{T: at, Node: "n1", Source: run.SchedSource, Values: values})
+		}
+		d, err := in.Diagnose()
+		if !errors.Is(err, tt.want) {
+			t.Errorf("%s: got %v, want %v", tt.name, err, tt.want)
+		} else if err == nil {
+			wantSame(t, "time of the suspect", span{d.Suspects[0].Onset, d.Suspects[0].End}, span{1e9, 13e8})
+		}
+	}
+}
+
+func TestInspectionBlamesGarbageCollectorSeenInStacks(t *testing.T) {
+	in := newInspection(Process{Name: "n1"}, metricRates{"sched.run_ns": 6e8})
+	in.Stacks = gcStackSamples(secs(0, 5), 0.5)
+	wantSame(t, "culprit", mustDiagnoseInspection(t, in).Bottleneck.Culprit, run.CulpritGC)
+}
+
+func TestInspectionUsesTracedCPUTimeOnlyIfPollingMissedMuch(t *testing.T) {
+	for traced, want := range map[float64]float64{0.1: 0, 0.2: 0.2} {
+		in := newInspection(Process{Name: "n1"}, metricRates{"sched.run_ns": 0})
+		cpu := map[string]int64{"sh": int64(traced * 5e9)}
+		in.Requests = []run.RequestSample{{T: 5e9, For: 5e9, Traced: 5e9, Node: "n1", CPU: cpu}}
+		d := mustDiagnoseInspection(t, in)
+		wantSame(t, "time on a CPU", d.Accounts[0].Nodes[0].Time[run.OnCPU], want)
+	}
+}
+
+func TestInspectionReportsItsMethodAndCPUSteal(t *testing.T) {
+	fast := requestSamplesOf(secs(0, 5), clientFlow())
+	slow := requestSamplesOf(secs(0, 5), clientFlow(parsePart(30, "disk")))
+	for _, tt := range []struct {
+		name          string
+		requests      []run.RequestSample
+		change        metricRates
+		method        run.Method
+		mentionsSteal bool
+	}{
+		{"steal at the limit", fast, metricRates{"host.steal_ns": 50e6}, run.ByRequests, false},
+		{"steal may hide a cause", fast, metricRates{"host.steal_ns": 60e6}, run.ByRequests, true},
+		{"requests were not traced", nil, metricRates{"host.steal_ns": 60e6}, run.ByMeters, false},
+		{"requests show the cause", slow, metricRates{"host.steal_ns": 60e6}, run.ByRequests, false},
+		{"only metrics show the cause", fast, metricRates{"sched.stopped": 1}, run.ByMeters, false},
+	} {
+		in := newInspection(Process{Name: "n1"}, tt.change)
+		in.Requests = tt.requests
+		d := mustDiagnoseInspection(t, in)
+		wantSame(t, tt.name+": method", d.Method, tt.method)
+		wantSame(t, tt.name+": steal", strings.Contains(strings.Join(d.Missing, ""), "CPU steal took"), tt.mentionsSteal)
+		wantSame(t, tt.name+": call graph", d.Graph != nil, tt.requests != nil)
+		wantSame(t, tt.name+": measured parts", d.Accounts[0].Source == run.FromSockets, tt.requests != nil)
+	}
+}
+
+func TestInspectionConclusionDescribesFirstSuspect(t *testing.T) {
+	first := run.Suspect{
+		Culprit: run.CulpritNetwork, Node: "a", Peer: "b", Share: new(0.5), Evidence: []string{"slow RTT"},
+		Remedy: "move it", Command: "ping",
+	}
+	d := run.Diagnosis{Suspects: []run.Suspect{first}, Bottleneck: &run.Bottleneck{End: 2e9}}
+	concludeInspection(&d, nil)
+	wantSame(t, "answer", d.Answer, run.Named)
+	wantSame(t, "bottleneck", *d.Bottleneck, run.Bottleneck{
+		Culprit: run.CulpritNetwork, Node: "a", Peer: "b", Share: 0.5, Evidence: []string{"slow RTT"},
+		Remedy: "move it", Command: "ping", End: 2e9, Text: "network on a: slow RTT; 50 % of a request's time",
+	})
+}
+
+func TestInspectionWithoutSuspectsListsWhatWasMeasured(t *testing.T) {
+	d := run.Diagnosis{Bottleneck: &run.Bottleneck{End: 2e9}}
+	concludeInspection(&d, []resourceCost{{node: "a"}, {node: "b", evidence: []string{"idle", "more"}}})
+	wantSame(t, "diagnosis", d, run.Diagnosis{
+		Answer: run.None, Text: "no bottleneck found (observed for 2s, no baseline)",
+		Bottleneck: &run.Bottleneck{
+			Culprit: run.CulpritUnknown, End: 2e9, Evidence: []string{"b: idle"},
+			Text: "unknown: no measured resource is slow or saturated",
+		},
+	})
+	concludeInspection(&d, nil)
+	wantSame(t, "no evidence is an empty list", d.Bottleneck.Evidence != nil && len(d.Bottleneck.Evidence) == 0, true)
+}
+
+func TestProcessUsageCoversOwnAndHostSamplesUntilExit(t *testing.T) {
+	sample := func(at int64, node, source string, values usageValues) run.Sample {
+		return run.Sample{T: at, Node: node, Source: source, Values: values}
+	}
+	in := &Inspection{Samples: []run.Sample{
+		sample(0, "p", "sched", usageValues{"run_ns": 100, "cpus": 4}),
+		sample(0, hostNode, "host", usageValues{"steal_ns": 0}),
+		sample(5, "other", "sched", usageValues{"run_ns": 900}),
+		sample(10, "p", "sched", usageValues{"run_ns": 104, "cpus": 1, "wait_ns": 7}),
+		sample(20, "p", "sched", usageValues{"run_ns": 50, "cpus": 1}), // a child exited and took its total along
+		sample(40, "p", "sched", usageValues{"run_ns": 56, "cpus": 2}),
+		sample(45, hostNode, "host", usageValues{"steal_ns": 9}),
+		sample(50, "p", "sched", usageValues{"run_ns": 99, "cpus": 9}),
+	}}
+	p := Process{Name: "p", Exited: 50}
+	wantSame(t, "usage", in.usageOf(p), &processUsage{
+		Process: p, observedNS: 40, values: usageValues{"sched.run_ns": 0.25, "sched.cpus": 2, "host.steal_ns": 0.2},
+	})
+}

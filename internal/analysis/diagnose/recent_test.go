@@ -78,3 +78,168 @@ func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 		t.Errorf("%d operations are remembered", n)
 	}
 }
+
+func TestRecentSortsOperationsAndTracksTheirTimeRange(t *testing.T) {
+	r := NewRecent()
+	r.Add([]run.Sample{{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{"memory_bytes": 1}}}, nil)
+	wantSame(t, "series of an unused metric", r.allSeries(), nil)
+	r.Add(nil, []history.Op{{Due: 7}, {Due: 0}})
+	wantSame(t, "range", span{r.observed.start, r.observed.end}, span{0, 7})
+	r.Add(nil, []history.Op{{Due: 9}, {Due: -1}})
+	wantSame(t, "due times", dueTimesOf(r.observed.ops), []int64{-1, 0, 7, 9})
+	wantSame(t, "range after a late operation", span{r.observed.start, r.observed.end}, span{0, 9})
+}
+
+func TestRecentRecordsOnlyChangesOfLeader(t *testing.T) {
+	r := NewRecent()
+	for at, node := range []string{"", "n1", "n1", "", "n2"} {
+		r.Leads(node, int64(at))
+	}
+	wantSame(t, "events", r.observed.leaderEvents, []run.Event{{T: 1, Node: "n1"}, {T: 4, Node: "n2"}})
+}
+
+func TestLiveDiagnosisNeedsFiveSecondsOfData(t *testing.T) {
+	for seconds, want := range map[int64]bool{4: false, 5: true} {
+		d, ok := scriptedRun{seconds: seconds}.buffered().Now(Options{BlackBox: true})
+		wantSame(t, "known", ok, want)
+		wantSame(t, "black box", d.BlackBox, want)
+	}
+}
+
+// The last scan window that overlaps the fault ends at 12.25 s.
+func TestLiveDiagnosisDropsSlowdownTwoSecondsAfterItsEnd(t *testing.T) {
+	for now, want := range map[int64]run.Answer{14.25e9: run.Named, 14.5e9: run.None} {
+		r := slowLeaderDisk(15, secs(8, 12)).buffered()
+		r.observed.end = now
+		d, _ := r.Now(Options{})
+		wantSame(t, "answer", d.Answer, want)
+	}
+}
+
+func TestLiveDiagnosisReportsRealTimesAfterCompaction(t *testing.T) {
+	r := slowLeaderDisk(30, secs(16, 30)).buffered()
+	for range 2 {
+		d, _ := r.Now(Options{})
+		starts := []int64{d.Slow[0].Start, d.Slow[0].Suspects[0].Onset, d.Suspects[0].Onset, d.Bottleneck.Start}
+		wantSame(t, "starts", starts, []int64{16e9, 16e9, 16e9, 16e9})
+		// Half as much of the slowdown is kept as there is baseline: its first 2 s and its last 6 s.
+		wantSame(t, "removed", r.removedIntervals, []removedInterval{{24e9, 6e9}})
+	}
+}
+
+func TestSummaryCoversTimeOfAllSamples(t *testing.T) {
+	r := NewRecent()
+	r.Add(scriptedRun{seconds: 3}.samples(), nil)
+	r.dropBefore(1e9)
+	r.observed.nodes["n1"]["sched.cpus"] = &series{}
+	d := r.Summary(Options{BlackBox: true})
+	wantSame(t, "window", span{d.Bottleneck.Start, d.Bottleneck.End}, secs(1, 3))
+	wantSame(t, "black box", d.BlackBox, true)
+}
+
+func TestCompactionShortensSlowdownsAndBoundsBuffer(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		end     int64
+		slow    []span
+		removed []removedInterval
+		start   int64
+	}{
+		{"a full buffer", 80e9, nil, nil, 0},
+		{"one second too much", 81e9, nil, nil, 1e9},
+		{"a past slowdown keeps 6 s", 40e9, []span{secs(10, 30)}, []removedInterval{{26e9, 14e9}}, 14e9},
+		{"an ongoing one keeps half the baseline", 40e9, []span{secs(20, 38)}, []removedInterval{{29e9, 7e9}}, 7e9},
+		{"one second can be removed", 40e9, []span{secs(10, 17)}, []removedInterval{{13e9, 1e9}}, 1e9},
+		{"less is not worth removing", 40e9, []span{secs(10, 16.5)}, nil, 0},
+		{
+			"overlapping slowdowns", 60e9,
+			[]span{secs(10, 30), secs(20, 40)},
+			[]removedInterval{{36e9, 10e9}, {36e9, 14e9}},
+			24e9,
+		},
+	} {
+		r := NewRecent()
+		r.observed.start = 0
+		r.observed.end = tt.end
+		var slow []*finding
+		for _, s := range tt.slow {
+			slow = append(slow, &finding{slowdownCandidate: &slowdownCandidate{span: s}})
+		}
+		r.compact(slow)
+		wantSame(t, tt.name+": removed", r.removedIntervals, tt.removed)
+		wantSame(t, tt.name+": start", r.observed.start, tt.start)
+	}
+}
+
+// recentWithDataEveryTen returns a buffer with a sample, an operation, a request sample and a new leader at each of the
+// times 0, 10, 20, 30 and 40.
+func recentWithDataEveryTen() *Recent {
+	r := NewRecent()
+	o := r.observed
+	o.start = 0
+	o.nodes["n1"] = nodeMetrics{"gauge": seriesEvery(10, 1, 2, 3, 4, 5)}
+	for i, leader := range []string{"a", "b", "c", "d", "e"} {
+		at := int64(10 * i)
+		o.ops = append(o.ops, packedOp{due: at})
+		o.requests = append(o.requests, run.RequestSample{T: at})
+		r.Leads(leader, at)
+	}
+	return r
+}
+
+func TestDroppingOldDataKeepsCurrentLeader(t *testing.T) {
+	r := recentWithDataEveryTen()
+	o := r.observed
+	o.locations[codeLocation{function: "old"}] = seriesEvery(10, 1)
+	o.locations[codeLocation{function: "new"}] = seriesEvery(30, 1, 2)
+	r.removedIntervals = []removedInterval{{31, 5}, {30, 5}}
+	r.dropBefore(30)
+	wantSame(t, "series", o.nodes["n1"]["gauge"], &series{times: []int64{30, 40}, values: []float64{4, 5}})
+	wantSame(t, "locations", o.locations, map[codeLocation]*series{
+		{function: "new"}: {times: []int64{30}, values: []float64{2}},
+	})
+	wantSame(t, "operations", dueTimesOf(o.ops), []int64{30, 40})
+	wantSame(t, "requests", o.requests, []run.RequestSample{{T: 30}, {T: 40}})
+	wantSame(t, "leaders", o.leaderEvents, []run.Event{{T: 30, Node: "d"}, {T: 40, Node: "e"}})
+	wantSame(t, "removed intervals", r.removedIntervals, []removedInterval{{31, 5}})
+	r.dropBefore(99)
+	wantSame(t, "last leader", o.leaderEvents, []run.Event{{T: 40, Node: "e"}})
+}
+
+func TestRemovingIntervalShiftsEarlierDataForward(t *testing.T) {
+	r := recentWithDataEveryTen()
+	o := r.observed
+	r.removedIntervals = []removedInterval{{35, 1}, {5, 2}}
+	r.removeInterval(10, 30)
+	wantSame(t, "series", o.nodes["n1"]["gauge"], &series{times: []int64{20, 30, 40}, values: []float64{1, 4, 5}})
+	wantSame(t, "operations", dueTimesOf(o.ops), []int64{20, 30, 40})
+	wantSame(t, "requests", o.requests, []run.RequestSample{{T: 20}, {T: 30}, {T: 40}})
+	wantSame(t, "leaders", o.leaderEvents, []run.Event{
+		{T: 20, Node: "a"}, {T: 30, Node: "b"}, {T: 30, Node: "c"}, {T: 30, Node: "d"}, {T: 40, Node: "e"},
+	})
+	wantSame(t, "removed intervals", r.removedIntervals, []removedInterval{{30, 20}, {35, 1}, {25, 2}})
+	wantSame(t, "start", o.start, 20)
+}
+
+func TestOriginalTimeUndoesShiftOfEarlierData(t *testing.T) {
+	r := recentWithDataEveryTen()
+	r.removeInterval(10, 30)
+	wantSame(t, "times", []int64{r.originalTime(29), r.originalTime(30)}, []int64{9, 30})
+}
+
+func TestRemovingIntervalRemovesGrowthOfCounter(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		removed span
+		times   []int64
+		values  []float64
+	}{
+		{"in the middle", span{10, 20}, []int64{10, 20, 30}, []float64{5, 6, 7}},
+		{"after the last sample", span{40, 50}, []int64{10, 20, 30, 40}, []float64{0, 1, 6, 7}},
+	} {
+		line := seriesEvery(10, 0, 1, 6, 7)
+		line.isCounter = true
+		line.removeInterval(tt.removed.from, tt.removed.to)
+		wantSame(t, tt.name, line, &series{isCounter: true, times: tt.times, values: tt.values})
+	}
+}

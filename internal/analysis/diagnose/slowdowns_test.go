@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -76,4 +77,92 @@ func TestIdleRunHasNoSlowPeriods(t *testing.T) {
 			t.Errorf("%d operations: %v", len(ops), got)
 		}
 	}
+}
+
+// Writes usually take 1 ms. A median is taken over 1.5 s, so a moderate period starts one scan step early.
+func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
+	delayed := func(ns int64, spans ...span) (r scriptedRun) {
+		for _, s := range spans {
+			r.delays = append(r.delays, scriptedDelay{s, ns})
+		}
+		return r
+	}
+	fault := secs(8, 12)
+	for _, tt := range []struct {
+		name             string
+		run              scriptedRun
+		severe, moderate []span
+	}{
+		{"three times the latency", delayed(2e6, fault), []span{fault}, []span{secs(7.75, 12)}},
+		{"a little less", delayed(19e5, fault), nil, []span{secs(7.75, 12)}},
+		{"31 % more latency", delayed(31e4, fault), nil, []span{secs(7.75, 12)}},
+		{"29 % more latency", delayed(29e4, fault), nil, nil},
+		{"failures", scriptedRun{failing: fault}, []span{secs(7.75, 12)}, nil},
+		{"six very late writes", delayed(21e5, secs(10, 10.11)), nil, []span{secs(9.75, 10.5)}},
+		{"five very late writes", delayed(21e5, secs(10, 10.09)), nil, nil},
+		{"six writes that are not quite late", delayed(2e6, secs(10, 10.11)), nil, nil},
+		{
+			"six very late writes within 1.5 s", delayed(21e5, secs(10, 10.01), secs(11.29, 11.39)),
+			nil,
+			[]span{secs(10, 10.5), secs(11, 11.5)},
+		},
+	} {
+		for _, class := range []string{"writes", "reads"} {
+			o := observedOps()
+			o.end = tt.run.end()
+			o.addOps(tableWithOps(t, tt.run.ops()...), allAlong)
+			for i := range o.ops {
+				o.ops[i].bits &^= int64(flagWrite * btoi(class == "reads"))
+			}
+			severe, moderate := o.slowPeriods()
+			wantSame(t, tt.name+": severe for "+class, severe, tt.severe)
+			wantSame(t, tt.name+": moderate for "+class, moderate, tt.moderate)
+		}
+	}
+}
+
+func TestSlowPeriodsNeedOneScanWindow(t *testing.T) {
+	for end, want := range map[int64][]span{0: nil, scanWindow: {{0, scanWindow}}} {
+		o := scriptedRun{seconds: 1, failing: allAlong}.observed()
+		o.end = end
+		severe, _ := o.slowPeriods()
+		wantSame(t, "severe", severe, want)
+	}
+}
+
+func TestLowestSustainedLatencyNeedsTwoSecondsWithOperations(t *testing.T) {
+	wantSame(t, "eight windows", lowestSustainedLatency([]float64{0, 1, 2, 3, 4, 5, 6, 7, 8}), 5)
+	wantSame(t, "an idle window", lowestSustainedLatency([]float64{1, 2, 3, 0, 5, 6, 7, 8}), math.Inf(1))
+}
+
+func TestSeverePeriodContinuesWhileMildlySlow(t *testing.T) {
+	mild := []bool{false, false, true, true, false, false, false, true}
+	got := (&Observed{}).extendWhileMildlySlow([]span{secs(0, 0.5), secs(1.25, 1.75)}, mild)
+	wantSame(t, "periods", got, []span{secs(0, 1), secs(1.25, 2)})
+}
+
+func TestMostlyFailedNeedsMajorityOfFiveOperationsOfOneClass(t *testing.T) {
+	for _, tt := range []struct {
+		writes, failed int
+		want           bool
+	}{{5, 3, true}, {6, 3, false}, {4, 4, false}} {
+		ops := append(opsTaking(history.Put, tt.writes, 0, 1), opsTaking(history.Get, 50, 0, 1)...)
+		for i := range tt.failed {
+			ops[i].bits &^= flagOK
+		}
+		if got := mostlyFailed(ops); got != tt.want {
+			t.Errorf("%d of %d writes failed: got %v, want %v", tt.failed, tt.writes, got, tt.want)
+		}
+	}
+}
+
+func TestNearbySpansAreMergedAndThoseUnderOneSecondDropped(t *testing.T) {
+	got := mergeAndDropShort([]span{secs(0, 0.5), secs(2, 2.5), secs(4.5, 5.5), secs(9, 9.75)}, 2e9)
+	wantSame(t, "spans", got, []span{secs(0, 2.5), secs(4.5, 5.5)})
+}
+
+func TestLateThresholdNeedsTwentyOperationsInOneSecond(t *testing.T) {
+	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 20, 0, 7))
+	o.end = 1e9
+	wantSame(t, "thresholds", o.lateThresholds(), [2]float64{math.Inf(1), 21})
 }

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"testing/fstest"
 
@@ -31,5 +32,51 @@ func TestTimedRequestsRevealSlowdownThatLoadToolAveragesHide(t *testing.T) {
 	d, err := Run(fstest.MapFS{run.SpoolFile: {Data: spool.Bytes()}}, Options{})
 	if err != nil || len(d.Slow) != 1 {
 		t.Errorf("%s, %v; want one slowdown", d.Text, err)
+	}
+}
+
+func TestTimedRequestsReplaceOnlySummariesWithFewErrors(t *testing.T) {
+	var spool bytes.Buffer
+	rec := history.NewRecorder(&spool)
+	log := rec.Log()
+	for at := range int64(30) { // only the first of the three operations is a timed request
+		for i, op := range []history.Op{
+			{Kind: history.ToolRequest, Phase: history.Background},
+			{Kind: history.ToolRequest},
+			{Kind: history.IntervalMean, Phase: history.Background},
+		} {
+			op.ID = 3*at + int64(i) + 1
+			op.Outcome = history.OK
+			op.Data = history.Payload(history.ToolRequest, "", "")
+			op.Due, op.Call, op.Return = at, at, at+1
+			log.Add(&op)
+		}
+	}
+	if err := rec.End(); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		name      string
+		kind      history.Kind
+		summaries int // the first of them failed
+		load      span
+		want      int // number of timed requests; 0 if the summaries are kept
+	}{
+		{"just enough requests", history.IntervalMean, 21, span{5, 24}, 20},
+		{"too few requests", history.IntervalMean, 21, span{5, 23}, 0},
+		{"5 % of the summaries failed", history.IntervalMean, 20, span{5, 24}, 0},
+		{"the history has single operations", history.Get, 21, span{5, 24}, 0},
+	} {
+		ops := slices.Repeat([]history.Op{{Kind: tt.kind, Outcome: history.OK}}, tt.summaries)
+		ops[0].Outcome = history.Fail
+		timed := readTimedRoundTrips(fstest.MapFS{run.SpoolFile: {Data: spool.Bytes()}}, tableWithOps(t, ops...), tt.load)
+		measured := 0
+		if timed != nil {
+			for op := range timed.All() {
+				measured += btoi(op.Phase == "")
+			}
+			timed.Close()
+		}
+		wantSame(t, tt.name, measured, tt.want)
 	}
 }

@@ -59,3 +59,11 @@ func TestDiagnosisCanReadOnlyFilesAndEventsVisibleToOperator(t *testing.T) {
 		}
 	}
 }
+
+func TestViewKeepsDamagedEventsSoThatReaderReportsThem(t *testing.T) {
+	const damaged = "{\"t_ns\":2,\"ty\n"
+	files := fstest.MapFS{run.EventsFile: {Data: []byte(`{"t_ns":1,"type":"fault.fired"}` + "\n" + damaged)}}
+	if got, err := fs.ReadFile(View(files), run.EventsFile); err != nil || string(got) != damaged {
+		t.Errorf("got %q, %v; want %q", got, err, damaged)
+	}
+}

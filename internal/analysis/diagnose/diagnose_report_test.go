@@ -1,0 +1,243 @@
+package diagnose
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestRunWithoutOperationsHasNothingToDiagnose(t *testing.T) {
+	d := Of(fstest.MapFS{}, tableWithOps(t), Options{})
+	wantSame(t, "answer", d.Answer, run.None)
+	wantSame(t, "text", d.Text, "no operations to diagnose")
+	wantSame(t, "bottleneck", d.Bottleneck, nil)
+}
+
+func TestOnlyRunOverFiveMinutesIsDiagnosedInSteps(t *testing.T) {
+	for length, stepped := range map[int64]bool{longRunThreshold: false, longRunThreshold + 1: true} {
+		table := tableWithOps(t, history.Op{Kind: history.Get}, history.Op{Kind: history.Get, Due: length, Call: length})
+		b := Of(fstest.MapFS{}, table, Options{}).Bottleneck
+		wantSame(t, "the bottleneck covers only the last step", b.Start > warmUpTime, stepped)
+		wantSame(t, "end", b.End, length)
+	}
+}
+
+func TestDiagnosisOfRunIgnoresFaultEvents(t *testing.T) {
+	files := fstest.MapFS{run.EventsFile: {Data: []byte(`{"t_ns":1,"type":"fault.that.cannot.be.read"}` + "\n")}}
+	for _, note := range Of(files, tableWithOps(t), Options{}).Missing {
+		if strings.HasPrefix(note, "events") {
+			t.Errorf("the diagnosis read a fault event: %s", note)
+		}
+	}
+}
+
+// A slowdownOutline holds the fields of a [finding] that show how it was found.
+type slowdownOutline struct {
+	span, baseline  span
+	severe, failing bool
+}
+
+func outlineSlowdowns(all []*finding) (out []slowdownOutline) {
+	for _, f := range all {
+		out = append(out, slowdownOutline{f.span, f.baselineSpan, f.severe, f.failing})
+	}
+	return out
+}
+
+// A slow period reaches one scan step beyond its fault, and a baseline keeps another half second away.
+func TestSlowdownsAreFoundAndComparedWithQuietTime(t *testing.T) {
+	const refusal = "quota exceeded"
+	slowFollower := func(s span, ns float64) scriptedCalls { return scriptedCalls{s, "n2", fsyncCalls, ns} }
+	afterFollower := func(ns float64) scriptedRun {
+		r := slowLeaderDisk(20, secs(16, 20))
+		r.calls = append(r.calls, scriptedCalls{secs(10, 12), "n2", codecCalls, ns})
+		return r
+	}
+	for _, tt := range []struct {
+		name string
+		run  scriptedRun
+		want []slowdownOutline
+	}{
+		{"nothing", scriptedRun{}, nil},
+		{"a slow disk", slowLeaderDisk(20, secs(8, 12)), []slowdownOutline{{secs(8, 12.25), secs(0, 7.25), true, false}}},
+		{"a brief rise in latency", scriptedRun{delays: []scriptedDelay{{secs(8, 9), 8e6}}}, nil},
+		{
+			"a slow follower",
+			scriptedRun{calls: []scriptedCalls{slowFollower(secs(8, 12), 8e6)}},
+			[]slowdownOutline{{secs(8, 12.25), secs(0, 7.5), false, false}},
+		},
+		{"a slight wait stays in the baseline", afterFollower(4e5), []slowdownOutline{{secs(16, 20), secs(5.25, 15.25), true, false}}},
+		{"a longer wait does not", afterFollower(1.1e6), []slowdownOutline{{secs(16, 20), secs(0, 9.5), true, false}}},
+		{
+			"writes time out",
+			scriptedRun{failing: secs(8, 12), failure: "timeout"},
+			[]slowdownOutline{{secs(7.75, 12), secs(0, 7.25), true, true}},
+		},
+		{
+			"writes are refused briefly",
+			scriptedRun{failing: secs(8, 8.25), failure: refusal},
+			[]slowdownOutline{{span{8e9, 8241e6}, secs(0, 7.5), true, true}},
+		},
+		{"all writes fail", scriptedRun{failing: allAlong, failure: "timeout"}, []slowdownOutline{{secs(0, 20), span{}, false, true}}},
+	} {
+		wantSame(t, tt.name, outlineSlowdowns(tt.run.observedWithCauses(t).findSlowdowns()), tt.want)
+	}
+}
+
+func TestCandidateWidensOverSlowPeriodsThatNoOtherCandidateHas(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		slow, want span
+	}{
+		{"a longer slow period", secs(2, 9), secs(2.25, 8.75)},
+		{"the slow period also has another candidate", secs(2, 11), secs(4, 6)},
+		{"a slow period elsewhere", secs(6, 9), secs(4, 6)},
+	} {
+		g := &slowdownCandidate{span: secs(4, 6)}
+		grew := g.widen([]span{tt.slow}, []*slowdownCandidate{g, {span: secs(10, 12)}})
+		wantSame(t, tt.name, g.span, tt.want)
+		wantSame(t, tt.name+": grew", grew, tt.want != secs(4, 6))
+	}
+}
+
+func TestMildSlowdownIsKeptOnlyIfLoadOrWorkExplainsIt(t *testing.T) {
+	type sketch = sketchedFinding
+	refusing := scriptedRun{failing: secs(10, 14), failure: "quota exceeded"}.observedWithCauses(t)
+	for _, tt := range []struct {
+		name    string
+		o       *Observed
+		finding sketch
+		want    bool
+	}{
+		{"refusals", refusing, sketch{before: 1e6, now: 2e6}, true},
+		{"refusals and traced lock waits", refusing, sketch{before: 1e6, now: 2e6, traced: run.OnLocks}, true},
+		{"no baseline", refusing, sketch{now: 2e6}, false},
+		{"as short as noise", refusing, sketch{seconds: 2.5, before: 1e6, now: 2e6}, false},
+		{"short but severe", refusing, sketch{seconds: 2.5, before: 1e6, now: 2e6, severe: true}, true},
+		{"only the mean tripled", refusing, sketch{before: 1e6, now: 3e6, noImpact: true}, true},
+		{"only the mean rose, and less", refusing, sketch{before: 1e6, now: 29e5, noImpact: true}, false},
+		{"no suspect", &Observed{}, sketch{before: 1e6, now: 2e6}, false},
+		{"a slow resource", &Observed{}, sketch{before: 1e6, now: 2e6, waits: waitAt("n1", fsyncMeter, 1e6)}, false},
+		{"a traced wait", &Observed{}, sketch{before: 1e6, now: 2e6, traced: run.Asleep}, false},
+	} {
+		wantSame(t, tt.name, tt.o.explainedByLoadOrWork(tt.finding.build()), tt.want)
+	}
+}
+
+func TestSeverityIsLogOfWorstFactorTimesLength(t *testing.T) {
+	type sketch = sketchedFinding
+	for _, tt := range []struct {
+		name    string
+		finding sketch
+		want    float64
+	}{
+		{"eight times the latency", sketch{before: 1, now: 8}, math.Log(8) * 4e9},
+		{"no baseline", sketch{now: 8}, 0},
+		{"failures count as a factor of 100", sketch{before: 1, now: 1, noImpact: true, failing: true}, math.Log(100) * 4e9},
+		{"no impact", sketch{before: 1, now: 8, noImpact: true}, -1 / (4e9 + 1)},
+	} {
+		wantSame(t, tt.name, tt.finding.build().severity(), tt.want)
+	}
+	f := sketch{before: 1, now: 8}.build()
+	f.impact = nil
+	wantSame(t, "no client metrics", f.severity(), 0)
+}
+
+// The whole run lasts 32 s at a mean latency of 2 ms. A slowdown of 4 s adds a quarter of that if it adds 4 ms.
+func TestBottleneckIsReportedForWorstSlowdownUnlessItIsMinorNoise(t *testing.T) {
+	type sketch = sketchedFinding
+	whole := sketch{seconds: 32, now: 2e6}.build()
+	for _, tt := range []struct {
+		name      string
+		worst     sketch
+		wantWhole bool
+	}{
+		{"no client impact", sketch{before: 1e6, now: 9e6, noImpact: true}, true},
+		{"no baseline", sketch{now: 9e6}, false},
+		{"adds a quarter", sketch{before: 1e6, now: 5e6}, false},
+		{"adds less", sketch{before: 1e6, now: 4e6}, true},
+		{"adds less, but writes fail", sketch{before: 1e6, now: 4e6, failing: true}, false},
+		{"adds less, but requests prove it", sketch{before: 1e6, now: 4e6, traced: run.OnLocks}, false},
+		{"adds less, because of one disk", sketch{before: 1e6, now: 4e6, waits: waitAt("n1", fsyncMeter, 3e6)}, false},
+		{"adds less, because of all disks", sketch{before: 1e6, now: 4e6, waits: waitAt("", fsyncMeter, 3e6)}, true},
+	} {
+		wantSame(t, tt.name, chooseBottleneckPeriod(tt.worst.build(), whole) == whole, tt.wantWhole)
+	}
+	minor := sketch{before: 1e6, now: 4e6}.build()
+	wantSame(t, "no analysis of the whole run", chooseBottleneckPeriod(minor, nil) == minor, true)
+}
+
+func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
+	const distortion = "an outer CPU quota throttled brownout for 50 % of the time"
+	slowdown := func(now float64, meter string) *finding {
+		return sketchedFinding{before: 1e6, now: now, waits: waitAt("n1", meter, now-1e6)}.build()
+	}
+	distorted := func(f *finding) *finding {
+		f.outerThrottledShare = 0.5
+		return f
+	}
+	wholeRun := func(latency float64) *finding { return sketchedFinding{seconds: 20, now: latency}.build() }
+	type outline struct {
+		answer    run.Answer
+		text      string
+		slowdowns int
+		window    run.Window // of the bottleneck
+		missing   []string
+	}
+	stacks := []string{"stacks"}
+	disk := func(slowdowns int) outline {
+		const text = "disk on n1 (leader): fsync latency 0s → 8ms; p50(put) 1ms → 9ms"
+		return outline{run.Named, text, slowdowns, run.SlowdownWindow, stacks}
+	}
+	notChecked := outline{run.NotChecked, "not checked: " + distortion, 0, "", []string{"stacks", distortion}}
+	for _, tt := range []struct {
+		name  string
+		slow  []*finding
+		whole *finding
+		want  outline
+	}{
+		{"no slowdown", nil, wholeRun(1e6), outline{run.None, "no slowdown (p50(put) 1ms)", 0, run.WholeRun, stacks}},
+		{"no requests", nil, wholeRun(0), outline{run.None, "no operations to diagnose", 0, run.WholeRun, stacks}},
+		{
+			"the first of the worst slowdowns",
+			[]*finding{slowdown(3e6, lockMeter), slowdown(9e6, fsyncMeter), slowdown(9e6, lockMeter)},
+			wholeRun(1e6), disk(3),
+		},
+		{"the worst is distorted", []*finding{distorted(slowdown(99e6, lockMeter)), slowdown(9e6, fsyncMeter)}, nil, disk(1)},
+		{"the only slowdown is distorted", []*finding{distorted(slowdown(9e6, lockMeter))}, wholeRun(1e6), notChecked},
+		{"the whole run is distorted", nil, distorted(wholeRun(1e6)), notChecked},
+		{
+			"a distorted whole run does not replace a minor slowdown",
+			[]*finding{sketchedFinding{before: 1e6, now: 2e6}.build()},
+			distorted(wholeRun(9e6)),
+			outline{
+				run.Unclear, "clients were slowed down (p50(put) 1ms → 2ms); no node metric explains it", 1,
+				run.SlowdownWindow, stacks,
+			},
+		},
+	} {
+		d := (&Observed{missingData: stacks}).report(tt.slow, tt.whole)
+		got := outline{answer: d.Answer, text: d.Text, slowdowns: len(d.Slow), missing: d.Missing}
+		if d.Bottleneck != nil {
+			got.window = d.Bottleneck.Window
+		}
+		wantSame(t, tt.name, got, tt.want)
+	}
+}
+
+func TestReportStatesItsMethod(t *testing.T) {
+	for traced, want := range map[run.State]run.Method{"": run.ByMeters, run.OnLocks: run.ByRequests} {
+		f := sketchedFinding{before: 1e6, now: 9e6, traced: traced}.build()
+		f.fallbackReason = reasonFewRequests
+		d := (&Observed{}).report([]*finding{f}, nil)
+		byRequests := want == run.ByRequests
+		wantSame(t, "method", d.Method, want)
+		wantSame(t, "gives a reason", d.MethodWhy == reasonFewRequests, !byRequests)
+		wantSame(t, "has a call graph", d.Graph != nil, byRequests)
+		wantSame(t, "has measured parts", d.Accounts[0].Source == run.FromSockets, byRequests)
+	}
+}

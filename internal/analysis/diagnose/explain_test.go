@@ -1,0 +1,267 @@
+package diagnose
+
+import (
+	"slices"
+	"testing"
+
+	"brownout/internal/analysis/trace"
+	"brownout/internal/run"
+)
+
+func TestConfidenceGrowsWithShareOfLatency(t *testing.T) {
+	for share, want := range map[float64]float64{
+		0.6: confidenceLikely, 0.59: confidencePossible, 0.25: confidencePossible, 0.24: confidenceDoubtful,
+	} {
+		wantSame(t, "confidence", confidenceOf(share), want)
+	}
+}
+
+func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
+	type sketch = sketchedFinding
+	disk := waitAt("n1", fsyncMeter, 4e6)
+	for _, tt := range []struct {
+		name    string
+		finding sketch
+		answer  run.Answer
+		method  run.Method
+		text    string
+	}{
+		{
+			"no cause",
+			sketch{before: 1e6, now: 9e6},
+			run.Unclear, run.ByMeters, "clients were slowed down (p50(put) 1ms → 9ms); no node metric explains it",
+		},
+		{
+			"one cause",
+			sketch{before: 1e6, now: 9e6, waits: disk},
+			run.Named, run.ByMeters, "disk on n1 (leader): fsync latency 0s → 4ms; p50(put) 1ms → 9ms",
+		},
+		{
+			"no baseline",
+			sketch{now: 9e6, waits: disk},
+			run.Named, run.ByMeters, "disk on n1 (leader): fsync latency 4ms; p50(put) 9ms, no baseline",
+		},
+		{
+			"two causes",
+			sketch{
+				before: 1e6, now: 9e6, waits: slices.Concat(disk, waitAt("n1", linkMeter, 3e6)),
+				episodes: raisedAllAlong(run.OnLink, ""),
+			},
+			run.Several, run.ByMeters,
+			"disk on n1 (leader) and network on n1 (leader): fsync latency 0s → 4ms; p50(put) 1ms → 9ms",
+		},
+		{
+			"a slow follower",
+			sketch{
+				before: 1e6, now: 1e6, noImpact: true, waits: waitAt("n2", fsyncMeter, 4e6),
+				episodes: raisedAllAlong(run.InDisk, "n2"),
+			},
+			run.Hidden, run.ByMeters, "disk on n2 (follower), with no client impact: fsync latency 0s → 4ms",
+		},
+	} {
+		got := (&Observed{}).explainFinding(tt.finding.build())
+		wantSame(t, tt.name+": answer", got.Answer, tt.answer)
+		wantSame(t, tt.name+": method", got.Method, tt.method)
+		wantSame(t, tt.name+": text", got.Text, tt.text)
+		for _, s := range got.Suspects {
+			wantSame(t, tt.name+": has a share", s.Share != nil, tt.answer != run.Hidden)
+		}
+	}
+}
+
+func TestTracedRequestsSupplySuspectAndItsRole(t *testing.T) {
+	got := (&Observed{}).explainFinding(sketchedFinding{before: 1e6, now: 9e6, traced: run.OnLocks}.build())
+	wantSame(t, "method", got.Method, run.ByRequests)
+	wantSame(t, "suspect", describeSuspect(got.Suspects[0]), "locks on n1 (leader)")
+}
+
+func TestSuspectHasTimeShareSignalsAndRemedyOfItsWait(t *testing.T) {
+	f := sketchedFinding{
+		before: 1e6, now: 9e6, usual: waitAt("n1", fsyncMeter, 1e6), waits: waitAt("n1", fsyncMeter, 7e6),
+		episodes: slices.Concat(raisedDuring(run.InDisk, "n1", secs(11, 13)), raisedAllAlong(run.InDisk, "n2")),
+	}.build()
+	function := run.Signal{Name: "threads blocked in save", Node: "n1", Now: 2, Unit: "count", Why: "stacks"}
+	f.functionSignals = map[cause]run.Signal{{run.InDisk, "n1"}: function}
+	w := stateWait{state: run.InDisk, node: "n1", reportedNS: 6e6}
+	why := stateMeters[indexOfMeter(fsyncMeter)].explanation
+	wantSame(t, "suspect", f.buildSuspect(w, f.before, 8e6, false), run.Suspect{
+		Culprit: run.CulpritDisk, Node: "n1", Role: roleLeader, Confidence: confidenceLikely, Onset: 11e9, End: 13e9,
+		Share:    new(0.75),
+		Signals:  []run.Signal{{Name: fsyncMeter, Node: "n1", Before: 1e6, Now: 7e6, Unit: "ns", Why: why}, function},
+		Evidence: []string{"n1: fsync latency 1ms → 7ms; " + why, "n1: threads blocked in save 0 → 2; stacks"},
+	}.WithRemedy())
+	wantSame(t, "signals without a baseline", len(f.buildSuspect(w, nil, 8e6, false).Signals), 1)
+}
+
+func TestSuspectIsQualifiedByKindOfItsWait(t *testing.T) {
+	type qualities struct {
+		confidence float64
+		shared     bool
+		evidence   []string
+	}
+	likely := qualities{confidence: confidenceLikely}
+	possible := qualities{confidence: confidencePossible}
+	for _, tt := range []struct {
+		name string
+		wait stateWait
+		want qualities
+	}{
+		{"a lock", stateWait{state: run.OnLocks}, likely},
+		{"a lock that may be a side effect", stateWait{state: run.OnLocks, seenIndirectly: true}, possible},
+		{"a link that may be a side effect", stateWait{state: run.OnLink, seenIndirectly: true}, likely},
+		{"CPU time is never shared", stateWait{state: run.OnCPU, causedByHost: true}, possible},
+		{"a run queue", stateWait{state: run.Runnable}, likely},
+		{"all run queues", stateWait{state: run.Runnable, onAllNodes: true}, possible},
+		{"the disk of the confined node", stateWait{state: run.InDisk, node: "n2"}, likely},
+		{
+			"the run queue of the confined node",
+			stateWait{state: run.Runnable, node: "n2"},
+			qualities{confidenceLikely, false, []string{"n2: confined to 1 of the host's CPUs"}},
+		},
+		{
+			"the host's disk",
+			stateWait{state: run.InDisk, onAllNodes: true, causedByHost: true},
+			qualities{confidencePossible, true, []string{"all nodes waited for their disks alike"}},
+		},
+	} {
+		f := sketchedFinding{before: 1e6, now: 9e6, confined: "n2"}.build()
+		tt.wait.reportedNS = 8e6
+		if tt.wait.node == "" {
+			tt.wait.node = "n1"
+		}
+		s := f.buildSuspect(tt.wait, f.before, 8e6, false)
+		wantSame(t, tt.name, qualities{s.Confidence, s.Shared, s.Evidence}, tt.want)
+	}
+}
+
+func TestSuspectWithSmallShareIsDoubtful(t *testing.T) {
+	f := sketchedFinding{before: 1e6, now: 9e6}.build()
+	s := f.buildSuspect(stateWait{state: run.InDisk, node: "n1", reportedNS: 1e6}, f.before, 8e6, false)
+	wantSame(t, "confidence", s.Confidence, confidenceDoubtful)
+}
+
+func TestLinkToClientsIsBlamedOnlyIfNoOtherLinkIsSlow(t *testing.T) {
+	toClients := waitAt("n1", clientRTTName, 4e6)
+	toPeers := waitAt("n1", linkMeter, 3e6)
+	for _, tt := range []struct {
+		waits []sketchedWait
+		peer  string
+	}{{toClients, clientEnd}, {toPeers, ""}, {slices.Concat(toClients, toPeers), ""}} {
+		f := sketchedFinding{now: 9e6, waits: tt.waits}.build()
+		wantSame(t, "peer", f.buildSuspect(stateWait{state: run.OnLink, node: "n1"}, nil, 9e6, false).Peer, tt.peer)
+	}
+}
+
+func TestSuspectCitesStageOfTracedRequests(t *testing.T) {
+	f := sketchedFinding{now: 9e6}.build()
+	f.now.stages = &stageAccount{Path: trace.Path{Latency: 9e6, Stages: map[trace.Step]float64{{Stage: "fsync"}: 5e6}}}
+	w := stateWait{state: run.InDisk, node: "n1"}
+	wantSame(t, "evidence", f.buildSuspect(w, nil, 9e6, false).Evidence, []string{
+		`traced requests spent 5ms of 9ms in "` + trace.Label("fsync") + `", queueing included`,
+	})
+}
+
+func TestSignalsAreLargestRiseAndThoseNearIt(t *testing.T) {
+	const blocked, writes = "threads blocked in file I/O", "time in file writes" // the second needs a baseline
+	names := func(base *timeAccount, fsync, inFiles, inWrites float64) (out []string) {
+		a := sketchAccount(1, slices.Concat(waitAt("n1", fsyncMeter, fsync), waitAt("n1", blocked, inFiles),
+			waitAt("n1", writes, inWrites), waitAt("n1", lockMeter, 9))...)
+		for _, s := range a.signals(cause{run.InDisk, "n1"}, base) {
+			out = append(out, s.Name)
+		}
+		return out
+	}
+	wantSame(t, "with a baseline", names(sketchAccount(1), minShare, 0.16, 1), []string{writes, blocked})
+	wantSame(t, "without a baseline", names(nil, minShare, 0.16, 1), []string{blocked, fsyncMeter})
+	wantSame(t, "nothing rose", names(nil, 0, 0, 0), []string{fsyncMeter})
+}
+
+func TestSharedDiskEvidenceCitesProbeOfHost(t *testing.T) {
+	const text = "all nodes waited for their disks alike; a probe beside them on the host's disk had fsync latency "
+	now := &timeAccount{hostFsyncLatency: 5e6}
+	wantSame(t, "no baseline", now.sharedDiskEvidence(nil), text+"5ms")
+	wantSame(t, "a baseline", now.sharedDiskEvidence(&timeAccount{hostFsyncLatency: 1e6}), text+"1ms → 5ms")
+}
+
+func TestSuspectIsDescribedWithNodeRoleAndPeer(t *testing.T) {
+	for want, s := range map[string]run.Suspect{
+		"overload":                            {Culprit: run.CulpritOverload},
+		"cpu on n1":                           {Culprit: run.CulpritCPU, Node: "n1"},
+		"cpu on proxy":                        {Culprit: run.CulpritCPU, Node: "proxy", Role: "proxy"},
+		"disk on n1, shared by all nodes":     {Culprit: run.CulpritDisk, Node: "n1", Shared: true},
+		"downstream on n1":                    {Culprit: run.CulpritDownstream, Node: "n1"},
+		"downstream on n1, calling db":        {Culprit: run.CulpritDownstream, Node: "n1", Peer: "db"},
+		"network on n1, on its link to proxy": {Culprit: run.CulpritNetwork, Node: "n1", Peer: "proxy"},
+	} {
+		wantSame(t, "text", describeSuspect(s), want)
+	}
+	wantSame(t, "no evidence", firstEvidence(run.Suspect{}), "")
+}
+
+func TestClientImpactIsSummarizedByWorstMetric(t *testing.T) {
+	metrics := []run.Felt{
+		{What: "p50(get)", Before: 1e6, Now: 3e6, Unit: "ns"},
+		{What: "p99(get)", Before: 4e6, Now: 8e6, Unit: "ns"},
+		{What: "p50(put)", Before: 2e6, Now: 3e6, Unit: "ns"},
+		{What: "throughput", Before: 16e6, Now: 4e6, Unit: "per_s"},
+	}
+	wantSame(t, "strongest", formatStrongestImpact(metrics), "throughput 16000000/s → 4000000/s")
+	wantSame(t, "strongest of none", formatStrongestImpact(nil), "too few operations")
+	wantSame(t, "highest median", formatHighestMedian(metrics), "p50(get) 3ms")
+}
+
+func TestCauseIsRuledOutOnlyIfDirectMeasurementsDidNotRise(t *testing.T) {
+	disk := func(ns float64) []sketchedWait { return waitAt("n1", fsyncMeter, ns) }
+	because := func(text string) []run.RuledOut { return []run.RuledOut{{Culprit: run.CulpritDisk, Because: text}} }
+	for _, tt := range []struct {
+		name    string
+		waits   []sketchedWait // n1's fsyncs usually take 0.5 ms
+		suspect string
+		sampled bool
+		want    []run.RuledOut
+	}{
+		{"a negligible rise", disk(75e4), run.CulpritCPU, false, because("fsync latency 500µs → 750µs at most, on n1")},
+		{"no wait at all", waitAt("", fsyncMeter, 0), "", false, because("fsync latency 500µs → 0s at most, on n1")},
+		{
+			"another node is slower", slices.Concat(disk(1e5), waitAt("n2", fsyncMeter, 2e5)), "", false,
+			because("fsync latency 0s → 200µs at most, on n2"),
+		},
+		{"a larger rise", slices.Concat(disk(76e4), waitAt("n2", fsyncMeter, 0)), "", false, nil},
+		{"saturated", []sketchedWait{{"n1", fsyncMeter, 5e5, saturatedUtilization}}, "", false, nil},
+		{"it is a suspect", disk(5e5), run.CulpritDisk, false, nil},
+		{"only sampled", disk(5e5), "", true, nil},
+		{"only a meter that can miss it", waitAt("n1", "time in file writes", 0), "", false, nil},
+	} {
+		f := sketchedFinding{before: 1e6, now: 9e6, usual: disk(5e5), waits: tt.waits}.build()
+		f.now.nodes["n1"].readings[indexOfMeter(fsyncMeter)].sampled = tt.sampled
+		wantSame(t, tt.name, f.ruledOutCauses([]run.Suspect{{Culprit: tt.suspect}}), tt.want)
+	}
+}
+
+// The store is slow and also returns errors. Package causes blames the errors unless the suspected disk has a share of
+// 30 %, or accounts for that much of all measured waiting.
+func TestSmallSuspectSurvivesStoreErrorsIfItsWaitLeadsClearly(t *testing.T) {
+	type sketch = sketchedFinding
+	r := slowLeaderDisk(20, secs(10, 14))
+	r.failing = secs(10, 14)
+	r.failure = "internal error"
+	o := r.observedWithCauses(t)
+	disk := func(ns float64) []sketchedWait { return waitAt("n1", fsyncMeter, ns) }
+	fourWaits := slices.Concat(disk(15e5), waitAt("n1", linkMeter, 15e5), waitAt("n1", lockMeter, 22e5),
+		waitAt("n1", cpuMeter, 26e5))
+	for _, tt := range []struct {
+		name    string
+		finding sketch
+		want    string
+	}{
+		{"the only wait has 15 % of the latency", sketch{before: 1e6, waits: disk(12e5)}, run.CulpritDisk},
+		{"the only wait has less", sketch{before: 1e6, waits: disk(11e5)}, run.CulpritRefused},
+		{"four similar waits", sketch{before: 1e6, waits: fourWaits}, run.CulpritRefused},
+		{"traced requests give the share", sketch{before: 1e6, waits: disk(4e6), traced: run.InDisk}, run.CulpritRefused},
+		{"without a baseline the store is not slow", sketch{waits: disk(4e6)}, run.CulpritRefused},
+	} {
+		tt.finding.now = 9e6
+		got := o.withStoreCauses(tt.finding.build(), []run.Suspect{{Culprit: run.CulpritDisk, Share: new(0.1)}})
+		wantSame(t, tt.name, got[0].Culprit, tt.want)
+	}
+}

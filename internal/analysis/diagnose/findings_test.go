@@ -1,0 +1,110 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+
+	"brownout/internal/run"
+)
+
+// Names of the meters that a [sketchedFinding] uses.
+const (
+	fsyncMeter    = "fsync latency"
+	lockMeter     = "state lock wait and hold time per batch"
+	cpuMeter      = "CPU time per request"
+	linkMeter     = "round-trip time to its peers"
+	quotaMeter    = "CPU throttled"
+	runQueueMeter = "run-queue wait behind other processes"
+)
+
+// A sketchedWait is the reading of one meter at one node, or at every node if node is empty.
+type sketchedWait struct {
+	node, meter     string
+	ns, utilization float64
+}
+
+func waitAt(node, meter string, ns float64) []sketchedWait {
+	return []sketchedWait{{node, meter, ns, 0}}
+}
+
+func indexOfMeter(name string) int {
+	return slices.IndexFunc(stateMeters, func(m stateMeter) bool { return m.name == name })
+}
+
+// sketchAccount returns an account of the leader n1, which serves all requests, and the followers n2 and n3. Only the
+// given readings are known.
+func sketchAccount(latency float64, waits ...sketchedWait) *timeAccount {
+	a := &timeAccount{
+		period: period{leader: "n1", latency: latency}, meanLatency: latency,
+		nodeNames: scriptedNodes, nodes: map[string]*nodeAccount{},
+	}
+	for _, name := range scriptedNodes {
+		n := &nodeAccount{role: roleFollower, allowedCPUs: 4, readings: make([]meterReading, len(stateMeters))}
+		for _, w := range waits {
+			if w.node == name || w.node == "" {
+				n.readings[indexOfMeter(w.meter)] = meterReading{
+					known: true, value: w.ns, wait: w.ns, utilization: w.utilization,
+				}
+			}
+		}
+		a.nodes[name] = n
+	}
+	a.nodes["n1"].role = roleLeader
+	a.nodes["n1"].requestShare = 1
+	return a
+}
+
+// A sketchedFinding describes a finding by hand. Its period starts at 10 s.
+type sketchedFinding struct {
+	seconds      float64 // length of the period; 4 if 0
+	before, now  float64 // mean latency in ns; there is no baseline if before is 0
+	usual, waits []sketchedWait
+	episodes     []waitEpisode
+	confined     string    // a node that may use only one CPU in the period
+	traced       run.State // if set, traced requests show all added latency in this state at n1
+	severe       bool
+	failing      bool
+	noImpact     bool
+}
+
+func (k sketchedFinding) build() *finding {
+	period := secs(10, 10+cmp.Or(k.seconds, 4))
+	f := &finding{
+		slowdownCandidate: &slowdownCandidate{span: period, episodes: k.episodes, severe: k.severe},
+		now:               sketchAccount(k.now, k.waits...), failing: k.failing, impactFactor: 1,
+		impact: []run.Felt{{What: "p50(put)", Before: k.before, Now: k.now, Unit: "ns"}},
+	}
+	f.now.otherProcessCPUs = 1 // without competing processes, a run-queue wait would be ignored
+	if k.confined != "" {
+		f.now.nodes[k.confined].allowedCPUs = 1
+	}
+	if k.before > 0 {
+		f.before = sketchAccount(k.before, k.usual...)
+		f.baselines = []span{secs(0, 9)}
+		f.followerWait = f.slowFollowerWait()
+	}
+	if !k.noImpact {
+		f.impactFactor = 2
+	}
+	if k.traced != "" {
+		walk := &callGraphWalk{clusterTraffic: &clusterTraffic{}}
+		cost := siteCost{
+			costSite: costSite{state: k.traced, node: "n1"}, ns: k.now - k.before,
+			waits: []measuredWait{{}}, callPath: []string{clientEnd, "n1"},
+		}
+		f.requests = &requestAnalysis{
+			now: walk, before: walk, latency: [2]float64{k.now, k.before}, costs: []siteCost{cost},
+		}
+	}
+	return f
+}
+
+// raisedDuring returns a list of one episode.
+func raisedDuring(state run.State, node string, s span) []waitEpisode {
+	return []waitEpisode{{cause: cause{state, node}, span: s}}
+}
+
+// raisedAllAlong returns a list of one episode, which covers the period of any [sketchedFinding].
+func raisedAllAlong(state run.State, node string) []waitEpisode {
+	return raisedDuring(state, node, allAlong)
+}

@@ -1,0 +1,204 @@
+package diagnose
+
+import (
+	"iter"
+	"slices"
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// pullFrom returns a function that returns the values one at a time.
+func pullFrom[T any](t *testing.T, values ...T) func() (T, bool) {
+	next, stop := iter.Pull(slices.Values(values))
+	t.Cleanup(stop)
+	return next
+}
+
+// stepperOver returns a stepped diagnosis that has read all telemetry of r, and none of its operations.
+func stepperOver(t *testing.T, r scriptedRun) *steppedDiagnosis {
+	s := &steppedDiagnosis{
+		Recent: NewRecent(), table: tableWithOps(t, r.ops()...), loadSpan: span{0, r.end()}, wholeRun: &Observed{},
+		nextStackSample: pullFrom[run.StackSample](t), nextRequestSample: pullFrom[run.RequestSample](t),
+		stackCache: map[stackKey]codeLocation{},
+	}
+	s.Add(r.samples(), nil)
+	s.observed.start = 0
+	return s
+}
+
+func spansOfFindings(all []*finding) (out []span) {
+	for _, f := range all {
+		out = append(out, f.span)
+	}
+	return out
+}
+
+// The step ends at 30 s, and normally diagnoses the time up to 25 s. A slowdown ends one scan step after its fault. The
+// next step ends at 30 s + 1.3 × the kept baseline - the time that is left undiagnosed.
+func TestStepRecordsSlowdownsOrLeavesThemToNextStep(t *testing.T) {
+	type state struct {
+		slowdowns                          []span
+		start, diagnosedUntil, nextStepEnd int64
+		lastStep                           span
+	}
+	quiet := state{nil, 0, 25e9, 57.5e9, span{}}
+	recorded := func(s span, removed, nextStepEnd int64) state {
+		return state{[]span{s}, removed, 25e9, nextStepEnd, span{}}
+	}
+	for _, tt := range []struct {
+		name               string
+		fault              span
+		diagnosed, loadEnd int64
+		want               state
+	}{
+		{"no fault", span{}, 22e9, 99e9, quiet},
+		{"the minimum step remains after the next", span{}, 22e9, 62.5e9, quiet},
+		{"less remains", span{}, 22e9, 62e9, state{nil, 0, 25e9, 62e9, span{}}},
+		{"a fault of the previous step", secs(18, 22.25), 22e9, 99e9, quiet},
+		{"a fault of the next step", secs(25, 30), 22e9, 99e9, quiet},
+		{"a fault has just begun", secs(24, 30), 22e9, 99e9, state{nil, 0, 23e9, 52.9e9, span{}}},
+		{"the baseline is too short to wait", secs(24, 30), 12e9, 99e9, recorded(secs(24, 30), 1.5e9, 55.55e9)},
+		{"a fault ends in time", secs(22.5, 24.25), 22e9, 99e9, recorded(secs(22.5, 24.5), 3e9, 53.6e9)},
+		{"a fault begins with the step", secs(22, 30), 22e9, 99e9, recorded(secs(22, 30), 3e9, 53.6e9)},
+		{"the last step", secs(24, 30), 22e9, 30e9, state{[]span{secs(24, 30)}, 6.5e9, 30e9, 30e9, secs(22, 30)}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := stepperOver(t, slowLeaderDisk(30, tt.fault))
+			s.loadSpan.to = tt.loadEnd
+			s.diagnosedUntil = tt.diagnosed
+			s.nextStepEnd = 30e9
+			s.step()
+			got := state{spansOfFindings(s.slowdowns), s.observed.start, s.diagnosedUntil, s.nextStepEnd, span{}}
+			if s.lastStep != nil {
+				got.lastStep = s.lastStep.span
+			}
+			wantSame(t, "state", got, tt.want)
+		})
+	}
+}
+
+func TestStepReadsItsDataAndOneSampleBeyondLookahead(t *testing.T) {
+	s := stepperOver(t, scriptedRun{seconds: 2})
+	s.table = tableWithOps(t, history.Op{Kind: history.Get}, history.Op{Kind: history.Get, Due: 1e9, Call: 1e9},
+		history.Op{Kind: history.Get, Due: 2e9, Call: 2e9})
+	s.nextStackSample = pullFrom(t, gcStackSamples(secs(2, 7), 1)...)
+	requests := []run.RequestSample{{T: 3e9}, {T: 4e9}, {T: 5e9}, {T: 6e9}, {T: 7e9}}
+	s.nextRequestSample = pullFrom(t, requests...)
+	leaders := []run.Event{{T: 1e9, Node: "n1"}, {T: 1e9 + 1, Node: "n2"}}
+	s.wholeRun.leaderEvents = leaders
+	o := s.observed
+
+	s.nextStepEnd = 1e9
+	s.readNextStep()
+	wantSame(t, "operations", dueTimesOf(o.ops), []int64{0})
+	wantSame(t, "stack samples", len(o.nodes["n1"]["on.gc"].times), 3)
+	wantSame(t, "request samples", o.requests, requests[:3])
+	wantSame(t, "leaders", o.leaderEvents, leaders[:1])
+
+	s.nextStepEnd = 2e9
+	s.readNextStep()
+	wantSame(t, "operations after the last step", dueTimesOf(o.ops), []int64{0, 1e9, 2e9})
+	wantSame(t, "leaders after the last step", o.leaderEvents, leaders)
+}
+
+func TestStepSeesOnlyStallsThatAreNotYetDiagnosed(t *testing.T) {
+	s := &steppedDiagnosis{Recent: NewRecent(), opt: Options{BlackBox: true}, diagnosedUntil: 10e9, wholeRun: &Observed{}}
+	s.observed.end = 20e9
+	wantSame(t, "stalls are unknown", s.stepObservations().stalls == nil, true)
+	down := func(from, to float64) run.StoodData { return stallOf(run.NodeDown, secs(from, to)) }
+	s.wholeRun.stalls = map[string][]run.StoodData{"n1": {down(5, 10), down(8, 12), down(22, 25), down(23, 25)}}
+	s.wholeRun.nonReplicaGroups = map[string]string{"n3": "proxy"}
+	o := s.stepObservations()
+	wantSame(t, "stalls", o.stalls, map[string][]run.StoodData{"n1": {down(10, 12), down(22, 25)}})
+	wantSame(t, "groups", o.nonReplicaGroups, s.wholeRun.nonReplicaGroups)
+	wantSame(t, "black box", o.blackbox, true)
+}
+
+// findingWithEpisodes returns a finding that has only a span and episodes.
+func findingWithEpisodes(s span, episodes ...waitEpisode) *finding {
+	return &finding{slowdownCandidate: &slowdownCandidate{span: s, episodes: episodes}}
+}
+
+// The previous step diagnosed the time up to 20 s, and found a slow disk.
+func TestSlowdownThatContinuesFromPreviousStepIsExtended(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		was, next span
+		state     run.State // of the next slowdown's episode; "" for no episode
+		want      []span
+	}{
+		{"the same cause", secs(10, 25), secs(25, 40), run.InDisk, []span{secs(10, 40)}},
+		{"after a gap", secs(10, 25), secs(26, 40), run.InDisk, []span{secs(10, 25), secs(26, 40)}},
+		{"another cause ends soon", secs(10, 25), secs(18, 27), run.OnLocks, []span{secs(10, 27)}},
+		{"another cause lasts", secs(10, 25), secs(18, 28), run.OnLocks, []span{secs(10, 25), secs(20, 28)}},
+		{"no cause", secs(10, 25), secs(18, 28), "", []span{secs(10, 25), secs(20, 28)}},
+		{"the earlier one was over", secs(10, 20), secs(19, 40), run.InDisk, []span{secs(10, 20), secs(20, 40)}},
+	} {
+		s := &steppedDiagnosis{diagnosedUntil: 20e9}
+		s.slowdowns = []*finding{findingWithEpisodes(tt.was, raisedDuring(run.InDisk, "n1", tt.was)...)}
+		next := findingWithEpisodes(tt.next)
+		if tt.state != "" {
+			next.episodes = raisedDuring(tt.state, "n1", tt.next)
+		}
+		s.recordSlowdown(next)
+		wantSame(t, tt.name, spansOfFindings(s.slowdowns), tt.want)
+	}
+}
+
+func TestExtendingSlowdownExtendsOnlyItsUnfinishedEpisodes(t *testing.T) {
+	was := findingWithEpisodes(secs(10, 25), waitEpisode{span: secs(10, 25)}, waitEpisode{span: secs(10, 20)})
+	s := &steppedDiagnosis{diagnosedUntil: 20e9, slowdowns: []*finding{was}}
+	s.recordSlowdown(findingWithEpisodes(secs(20, 40)))
+	wantSame(t, "episodes", spansOfEpisodes(was.episodes), []span{secs(10, 40), secs(10, 20)})
+}
+
+func TestOnlyLatestBaselineIsCarriedOver(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		baselines []span
+		until     int64
+		removed   []removedInterval
+		start     int64
+	}{
+		{"all baseline", []span{secs(0, 20)}, 20e9, nil, 0},
+		{"over a minute of baseline", []span{secs(0, 70)}, 70e9, nil, 10e9},
+		{"two slowdowns", []span{secs(0, 3), secs(10, 12)}, 20e9, []removedInterval{{20e9, 8e9}, {18e9, 7e9}}, 15e9},
+		{"too little baseline before the limit", []span{secs(16, 30)}, 20e9, nil, 0},
+	} {
+		s := &steppedDiagnosis{Recent: NewRecent()}
+		s.observed.start = 0
+		s.keepBaseline(tt.baselines, tt.until)
+		wantSame(t, tt.name+": removed", s.removedIntervals, tt.removed)
+		wantSame(t, tt.name+": start", s.observed.start, tt.start)
+	}
+}
+
+func TestSteppedDiagnosisReportsSlowdownInRealTime(t *testing.T) {
+	r := slowLeaderDisk(50, secs(24, 44))
+	r.failing = secs(30, 40)
+	r.failure = "quota exceeded"
+	unused := run.Sample{T: 50e9, Node: "n1", Source: run.CgroupSource, Values: map[string]float64{"memory_bytes": 1}}
+	files := fstest.MapFS{run.TelemetryFile: asJSONLines(t, append(r.samples(), unused)...)}
+	d := diagnoseLongRun(files, tableWithOps(t, r.ops()...), secs(0, 50), Options{BlackBox: true})
+	if len(d.Slow) != 1 {
+		t.Fatalf("%d slowdowns, want 1: %s", len(d.Slow), d.Text)
+	}
+	wantSame(t, "start and end in whole seconds", []int64{d.Slow[0].Start / 1e9, d.Slow[0].End / 1e9}, []int64{24, 44})
+	wantSame(t, "culprit", d.Suspects[0].Culprit, run.CulpritRefused)
+	wantSame(t, "black box", d.BlackBox, true)
+}
+
+func TestSteppedDiagnosisWithoutTelemetryCoversLoadToItsEnd(t *testing.T) {
+	ops := scriptedRun{seconds: 130}.ops()[5000:] // from 100 s on
+	for i := range ops {
+		ops[i].Kind = history.ToolRequest
+	}
+	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, ops...), secs(100, 130), Options{})
+	wantSame(t, "answer", d.Answer, run.None)
+	// The first step ends after 20 s, and leaves its last 5 s to the second.
+	wantSame(t, "last step", span{d.Bottleneck.Start, d.Bottleneck.End}, secs(115, 130))
+	wantSame(t, "name of the requests", d.Accounts[0].Of, "requests")
+}

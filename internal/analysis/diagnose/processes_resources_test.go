@@ -1,0 +1,325 @@
+package diagnose
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// usageValues holds the values of a [processUsage]: shares of the time, events per ns and means of gauges.
+type usageValues = map[string]float64
+
+// usageOverSecond returns the usage of the process p, which was observed for a second without tracepoints.
+func usageOverSecond(values usageValues) *processUsage {
+	return &processUsage{Process: Process{Name: "p"}, observedNS: 1e9, values: values}
+}
+
+// withTracepoints returns values with the metric that shows that tracepoints were available.
+func withTracepoints(values usageValues) usageValues {
+	out := usageValues{"kernel.runs": 0}
+	maps.Copy(out, values)
+	return out
+}
+
+// A costCase is a usage with the expected delay of a request, and whether the resource exceeds its limit.
+type costCase struct {
+	name    string
+	values  usageValues
+	delayNS float64
+	exceeds bool
+}
+
+func checkCostCases(t *testing.T, cost func(*processUsage) resourceCost, cases []costCase) {
+	t.Helper()
+	for _, tt := range cases {
+		got := cost(usageOverSecond(tt.values))
+		wantSame(t, tt.name+": delay", got.delayNS, tt.delayNS)
+		wantSame(t, tt.name+": exceeds its limit", got.exceedsLimit, tt.exceeds)
+	}
+}
+
+func TestResourceCostsListLocksOnlyIfNothingElseExceedsItsLimit(t *testing.T) {
+	const resources = "throttling@p cpu@p disk@p memory@p network@p pause@p "
+	for _, tt := range []struct {
+		name       string
+		observedNS float64
+		exited     int64
+		values     usageValues
+		want       string
+	}{
+		{"idle for just long enough", 300e6, 0, nil, resources + "locks@p "},
+		{"frozen", 1e9, 0, usageValues{"cgroup.frozen": 1}, resources},
+		{"exited too soon to measure", 299e6, 299e6, nil, "down@p "},
+	} {
+		u := usageOverSecond(tt.values)
+		u.observedNS = tt.observedNS
+		u.Exited = tt.exited
+		got := ""
+		for _, w := range u.resourceCosts() {
+			got += w.culprit + "@" + w.node + " "
+		}
+		wantSame(t, tt.name, got, tt.want)
+	}
+}
+
+func TestThrottlingCostNeedsWaitingThreads(t *testing.T) {
+	checkCostCases(t, (*processUsage).throttlingCost, []costCase{
+		{"threads wait without a quota", usageValues{"sched.wait_ns": 0.5}, 0, false},
+		{"at the limit", usageValues{"sched.wait_ns": 0.5, "cgroup.throttled_ns": 0.05}, 2.5e6, true},
+		{"mostly other processes", usageValues{"sched.wait_ns": 0.04, "cgroup.throttled_ns": 0.5}, 2e6, false},
+		{"only tracepoints", withTracepoints(usageValues{"kernel.throttled_ns": 0.2}), 10e6, true},
+		{
+			"tracepoints and the cgroup",
+			withTracepoints(usageValues{"kernel.throttled_ns": 0.2, "cgroup.throttled_ns": 0.1}), 5e6, true,
+		},
+	})
+}
+
+func TestCPUCostExceedsLimitIfSaturatedOrQueued(t *testing.T) {
+	const wakeups = 1.0 / (1 << 22) // per ns; a power of two keeps the wait for each exact
+	checkCostCases(t, (*processUsage).cpuCost, []costCase{
+		{"one thread at the limit", usageValues{"sched.busiest_run_ns": 0.85}, 2e6, true},
+		{"one thread below the limit", usageValues{"sched.busiest_run_ns": 0.84}, 0, false},
+		{"one thread runs or waits", usageValues{"sched.busiest_run_ns": 0.5, "sched.busiest_wait_ns": 0.4}, 2e6, true},
+		{"one thread reclaims memory", usageValues{"sched.busiest_run_ns": 0.9, "kernel.reclaim_ns": 0.2}, 0, false},
+		{
+			"the wait is throttling",
+			usageValues{"sched.busiest_wait_ns": 0.9, "sched.wait_ns": 0.9, "cgroup.throttled_ns": 0.05},
+			0, false,
+		},
+		{"two CPUs at the limit", usageValues{"sched.run_ns": 1.7, "sched.cpus": 2, "sched.slices": 1e-9}, 50e6, true},
+		{"10 ms for each wake-up", usageValues{"sched.wait_ns": 0.1, "sched.slices": 1e-8}, 30e6, true},
+		{"long but rare waits", usageValues{"sched.wait_ns": 0.09, "sched.slices": 1e-8}, 27e6, false},
+		{"1 ms for each wake-up", usageValues{"sched.wait_ns": 1e6 * wakeups, "sched.slices": wakeups}, 3e6, true},
+		{"0.9 ms for each wake-up", usageValues{"sched.wait_ns": 9e5 * wakeups, "sched.slices": wakeups}, 27e5, false},
+		{"waits twice as long as it runs", usageValues{"sched.wait_ns": 0.5, "sched.run_ns": 0.25}, 0, true},
+		{"runs a little more", usageValues{"sched.wait_ns": 0.5, "sched.run_ns": 0.26}, 0, false},
+		{"waits a little less", usageValues{"sched.wait_ns": 0.49, "sched.run_ns": 0.1}, 0, false},
+		{
+			"waits behind its own threads",
+			withTracepoints(usageValues{"kernel.runnable_ns": 1, "kernel.behind_own_ns": 1, "sched.wait_ns": 2}), 0, false,
+		},
+	})
+}
+
+func TestGarbageCollectorIsBlamedIfItUsesHalfOfCPUTime(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		gc, running float64
+		culprit     string
+	}{
+		{"at both limits", 0.1, 0.2, run.CulpritGC},
+		{"a third of the CPU time", 0.1, 0.3, run.CulpritCPU},
+		{"most of very little", 0.09, 0.1, run.CulpritCPU},
+	} {
+		u := usageOverSecond(usageValues{"sched.run_ns": tt.running})
+		u.gcCPUs = tt.gc
+		got := u.cpuCost()
+		isGC := tt.culprit == run.CulpritGC
+		wantSame(t, tt.name, got.culprit, tt.culprit)
+		wantSame(t, tt.name+": exceeds its limit", got.exceedsLimit, isGC)
+		wantSame(t, tt.name+": evidence", got.evidence[0] == "the garbage collector uses 10 % of a CPU", isGC)
+	}
+}
+
+func TestCPUCompetitorsAreTopThreeWithTenthOfWait(t *testing.T) {
+	const ms = time.Millisecond
+	u := usageOverSecond(nil)
+	u.Neighbours = map[string]time.Duration{"a": 100 * ms, "b": 99 * ms}
+	wantSame(t, "two tasks", u.formatCPUCompetitors(1), "a (10 % of the wait)")
+	u.Neighbours = map[string]time.Duration{"a": 200 * ms, "b": 200 * ms, "c": 200 * ms, "d": 400 * ms}
+	wantSame(t, "four tasks", u.formatCPUCompetitors(1), "d (40 % of the wait), a (20 % of the wait), b (20 % of the wait)")
+}
+
+// blockedInFsync returns the values of a process that sleeps in count fsyncs per ns for a share of its time.
+func blockedInFsync(share, count float64) usageValues {
+	return withTracepoints(usageValues{
+		"kernel.disk_blocked_ns": share, "kernel.fsync_ns": share, "kernel.fsync_count": count,
+	})
+}
+
+func TestDiskCostExceedsLimitIfCallsAreSlowOrDiskIsBusy(t *testing.T) {
+	const calls = 1.0 / (1 << 24) // per ns; a power of two keeps their latency exact
+	reading := func(share float64) usageValues {
+		v := blockedInFsync(0.2, 1e-7)
+		v["kernel.file_read_ns"] = share
+		v["kernel.disk_count"] = 1e-8
+		return v
+	}
+	checkCostCases(t, (*processUsage).diskCost, []costCase{
+		{"sampled at the limit", usageValues{"threads.in_fsync": 0.25, "threads.in_file": 0.25}, 4e6, true},
+		{"sampled below the limit", usageValues{"threads.in_file": 0.25}, 2e6, false},
+		{
+			"tracepoints miss half a thread",
+			withTracepoints(usageValues{"threads.in_fsync": 0.75, "kernel.disk_blocked_ns": 0.25}), 6e6, true,
+		},
+		{"slow calls for 4 % of the time", blockedInFsync(0.04, 5e-9), 8e6, true},
+		{"slow calls for 2 % of the time count half", blockedInFsync(0.02, 2e-9), 5e6, false},
+		{"calls of 4 ms", blockedInFsync(4e6*calls, calls), 4e6, true},
+		{"calls of 3 ms", blockedInFsync(3e6*calls, calls), 3e6, false},
+		{"fast calls for 85 % of the time", blockedInFsync(0.85, 1e-6), 4e6, true},
+		{"reads take longer than fsyncs, so blocking calls are counted", reading(0.3), 20e6, true},
+		{"reads take as long as fsyncs", reading(0.2), 2e6, false},
+	})
+}
+
+func TestMemoryCostExceedsLimitIfProcessStalls(t *testing.T) {
+	checkCostCases(t, (*processUsage).memoryCost, []costCase{
+		{"stalls at the limit", withTracepoints(usageValues{"kernel.fault_ns": 0.05}), 2.5e6, true},
+		{"stalls below the limit", withTracepoints(usageValues{"kernel.fault_ns": 0.04}), 2e6, false},
+		{
+			"few stalls under pressure",
+			withTracepoints(usageValues{"kernel.fault_ns": 0.04, "cgroup.memory_some_ns": 0.01}), 5e5, true,
+		},
+		{
+			"many stalls under pressure",
+			withTracepoints(usageValues{"kernel.fault_ns": 0.1, "cgroup.memory_some_ns": 0.01}), 5e6, true,
+		},
+		{"pressure from other processes", usageValues{"cgroup.memory_some_ns": 0.2}, 0, false},
+		{"pressure and major faults", usageValues{"cgroup.memory_some_ns": 0.2, "io.major_faults": 1e-9}, 10e6, true},
+		{
+			"pressure and sleeping threads",
+			usageValues{"cgroup.memory_some_ns": 0.2, "threads.uninterruptible": 0.1},
+			10e6, true,
+		},
+	})
+}
+
+func TestPauseAndLockCostsHaveLimits(t *testing.T) {
+	checkCostCases(t, (*processUsage).pauseCost, []costCase{
+		{"frozen at the limit", usageValues{"cgroup.frozen": 0.05}, 25e6, true},
+		{"one of 25 processes is stopped", usageValues{"sched.stopped": 1, "io.processes": 25}, 20e6, false},
+	})
+	checkCostCases(t, (*processUsage).lockCost, []costCase{
+		{"at both limits", usageValues{"kernel.lock_ns": 0.5, "kernel.lock_count": 2e-9}, 250e6, true},
+		{"short waits", usageValues{"kernel.lock_ns": 0.4, "kernel.lock_count": 2e-9}, 0, false},
+		{"one parked thread", usageValues{"kernel.lock_ns": 1, "kernel.lock_count": 1e-9}, 0, false},
+	})
+}
+
+func TestResourceEvidenceStatesOnlyWhatWasMeasured(t *testing.T) {
+	const (
+		idleCPU  = "on a CPU 0 % and runnable 0 % of the time, with 0s of run-queue wait for each wake-up"
+		noStalls = "stalled on memory 0 % of the time, with 0 major page faults a second"
+		inFsync  = "blocked on files 50 % of the time (in calls: fsync 50 %, read 0 %, write 0 %, other 0 %)"
+	)
+	idle := usageOverSecond(withTracepoints(usageValues{"cgroup.memory_bytes": 256}))
+	limited := usageOverSecond(nil)
+	limited.MemoryLimit = 1024
+	busy := usageOverSecond(withTracepoints(usageValues{
+		"sched.run_ns": 0.9, "sched.busiest_run_ns": 0.9, "sched.cpus": 2, "sched.slices": 1e-7,
+		"kernel.runnable_ns": 0.2, "host.total_ns": 4, "host.busy_ns": 3, "host.steal_ns": 0.1,
+		"kernel.throttled_ns": 0.025, "cgroup.throttled": 1, "cgroup.periods": 4, "cgroup.frozen": 0.5,
+		"kernel.fault_ns": 0.01, "io.major_faults": 7e-9, "cgroup.memory_some_ns": 0.02, "cgroup.memory_bytes": 256,
+	}))
+	busy.Process = Process{Quota: 150, MemoryLimit: 1024, Neighbours: map[string]time.Duration{"gcc": 1e8}}
+	busy.shortLivedThreadName = "sh"
+	reading := blockedInFsync(0.5, 1e-7)
+	reading["kernel.file_read_ns"] = 0.6
+	for _, tt := range []struct {
+		name string
+		cost resourceCost
+		want []string
+	}{
+		{"not throttled", idle.throttlingCost(), nil},
+		{"throttled", busy.throttlingCost(), []string{
+			"throttled 2.5 % of the time", "uses 90 % of a CPU with a quota of 150 %; throttled in 25 % of the periods",
+		}},
+		{"idle CPU", idle.cpuCost(), []string{idleCPU}},
+		{"busy CPU", busy.cpuCost(), []string{
+			"on a CPU 90 % and runnable 20 % of the time, with 2ms of run-queue wait for each wake-up",
+			"the busiest thread is on a CPU or runnable 90 % of the time; the process may use 2 CPUs",
+			"short-lived processes are included; sh used the most CPU time",
+			"the CPU was taken by gcc (50 % of the wait)",
+			"the host's CPUs are 75 % busy, with 2.5 % steal",
+		}},
+		{"no memory limit", idle.memoryCost(), []string{noStalls}},
+		{"unknown memory use", limited.memoryCost(), []string{noStalls}},
+		{"memory pressure", busy.memoryCost(), []string{
+			"its cgroup is under memory pressure 2 % of the time",
+			"stalled on memory 1 % of the time, with 7 major page faults a second",
+			"the cgroup uses 25 % of its limit of 1KiB",
+		}},
+		{"never paused", idle.pauseCost(), nil},
+		{"paused", busy.pauseCost(), []string{"stopped or frozen 50 % of the time"}},
+		{"idle disk", idle.diskCost(), []string{
+			"blocked on files 0 % of the time (in calls: fsync 0 %, read 0 %, write 0 %, other 0 %)",
+		}},
+		{"fsyncs", usageOverSecond(blockedInFsync(0.5, 1e-7)).diskCost(), []string{
+			"fsync takes 5ms on average, 100 times a second", inFsync,
+		}},
+		{"a hanging fsync", usageOverSecond(blockedInFsync(0.5, 0)).diskCost(), []string{
+			"an fsync has not returned for 500ms", inFsync,
+		}},
+		{"mostly reads", usageOverSecond(reading).diskCost(), []string{
+			"blocked on files 50 % of the time (in calls: fsync 50 %, read 60 %, write 0 %, other 0 %)",
+		}},
+	} {
+		wantSame(t, tt.name, tt.cost.evidence, tt.want)
+	}
+}
+
+// pathWithRTT returns a path of 1000 segments whose RTT lies between least and most.
+func pathWithRTT(peer string, least, most float64) Path {
+	return Path{Peer: peer, Least: []float64{least}, Most: []float64{most}, Segments: 1000, Bytes: 1e6}
+}
+
+// The cost of a slow link is raised by 10 % for each path with a long RTT and by 20 % for each further slow link. It is
+// lowered by 5 % for each path with a short RTT.
+func TestNetworkCostDescribesSlowLinksOrSlowestFastLink(t *testing.T) {
+	fast := pathWithRTT("a", 1e5, 2e5)
+	queued := fast
+	queued.Unsent = []float64{1000}
+	lossy := func(lost, segments float64) []Path {
+		p := fast
+		p.Lost = lost
+		p.Segments = segments
+		return []Path{p}
+	}
+	cost := func(peer string, delayNS float64, exceeds bool, evidence ...string) resourceCost {
+		return resourceCost{run.CulpritNetwork, "", peer, delayNS, exceeds, evidence}
+	}
+	const fastRTT = "RTT to a is 100µs"
+	for _, tt := range []struct {
+		name  string
+		paths []Path
+		want  resourceCost
+	}{
+		{"no paths", nil, cost("", 0, false)},
+		{"two fast paths", []Path{fast, pathWithRTT("b", 5e4, 5e4)}, cost("a", 1e5, false, fastRTT)},
+		{"no RTT was measured", []Path{{Peer: "a", Segments: 10}}, cost("a", 0, false, "RTT to a is 0s")},
+		{"too few segments", lossy(0, 9), cost("", 0, false)},
+		{"an uncertain RTT", []Path{pathWithRTT("a", 1e5, 3e5)}, cost("a", 1e5, false, fastRTT+" to 300µs")},
+		{"a send queue", []Path{queued}, cost("a", 11e5, false, fastRTT+", and data wait 1ms in the send queue")},
+		{"RTT at the limit", []Path{pathWithRTT("a", 2e6, 2e6)}, cost("a", 2e6*1.1, true, "RTT to a is 2ms")},
+		{"loss at the limit", lossy(5, 1000), cost("a", 11e5*0.95, true, fastRTT+", and 0.5 % of the segments are lost")},
+		{"a small share is lost", lossy(5, 2000), cost("a", 1e5, false, fastRTT)},
+		{"few segments are lost", lossy(4, 100), cost("a", 1e5, false, fastRTT)},
+		{
+			"cut off",
+			[]Path{{Peer: "a", Conns: 10, Stuck: 5}},
+			cost("a", 200e6, true, "a does not acknowledge data: retransmissions time out"),
+		},
+		{
+			"two slow links",
+			[]Path{pathWithRTT("a", 4e6, 4e6), pathWithRTT("b", 8e6, 8e6)},
+			cost("", 8e6*1.4, true, "RTT to b is 8ms", "RTT to a is 4ms"),
+		},
+	} {
+		u := usageOverSecond(nil)
+		u.Paths = tt.paths
+		wantSame(t, tt.name, u.networkCost(), tt.want)
+	}
+}
+
+func TestRTTIsAmbiguousIfOnlyUpperBoundToRemotePeerIsLong(t *testing.T) {
+	local := pathWithRTT("local", 1e5, 4e6)
+	local.Local = true
+	u := usageOverSecond(nil)
+	u.Paths = []Path{local, pathWithRTT("slow", 2e6, 4e6), pathWithRTT("fast", 1e5, 39e5), pathWithRTT("x", 1e5, 4e6)}
+	wantSame(t, "notes", u.ambiguousRTTNotes(), []string{
+		"RTT from p to x: the peer acknowledges after 4ms, which may be the network or its own delay. Compare with ping",
+	})
+}

@@ -1,0 +1,184 @@
+package diagnose
+
+import (
+	"io/fs"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestOnlyUsedMetricsThatOperatorCouldSeeAreKept(t *testing.T) {
+	for key, want := range map[string]*series{
+		"cgroup.cpu_ns":       {isCounter: true, resolution: 7},
+		"sched.cpus":          {resolution: 7},
+		"link.to_n2_ns":       {isProbeDelay: true, resolution: 7},
+		"tcp.to_n2_retrans":   {isCounter: true, resolution: 7},
+		"tcp.to_n2_segments":  {isCounter: true, resolution: 7},
+		"tcp.peer_retrans":    nil,
+		"cgroup.memory_bytes": nil,
+		"link.no_such_metric": nil,
+		"host.own_ns":         nil,
+	} {
+		o := &Observed{nodes: map[string]nodeMetrics{}, resolution: 7}
+		source, name, _ := strings.Cut(key, ".")
+		id := run.Series{Node: "n1", Source: source, Name: name}
+		got := o.seriesOf(id)
+		wantSame(t, key, got, want)
+		wantSame(t, key+" is created once", o.seriesOf(id) == got, true)
+		if key == "host.own_ns" {
+			wantSame(t, "nodes that only the testbed's metrics name", o.storeNodes(), nil)
+		}
+	}
+}
+
+func TestStoreNodesExcludeHostClientAndCache(t *testing.T) {
+	o := &Observed{nodes: map[string]nodeMetrics{"n2": {}, "n1": {}, hostNode: {}, clientEnd: {}, cacheNode: {}}}
+	wantSame(t, "nodes", o.storeNodes(), []string{"n1", "n2"})
+}
+
+func TestReadRunLoadsEverySource(t *testing.T) {
+	r := scriptedRun{seconds: 2}
+	files := fstest.MapFS{
+		run.TelemetryFile: asJSONLines(t, r.samples()...),
+		run.StacksFile:    asJSONLines(t, gcStackSamples(secs(0, 2), 0.5)...),
+		run.RequestsFile:  asJSONLines(t, run.RequestSample{T: 7, Node: "n1"}),
+		run.EventsFile:    asJSONLines(t, leaderEventAt(3, "n2")),
+	}
+	o := readRun(files, tableWithOps(t, r.ops()...), secs(0, 2))
+	wantSame(t, "missing", o.missingData, nil)
+	wantSame(t, "operations", len(o.ops), 100)
+	wantSame(t, "nodes", o.storeNodes(), scriptedNodes)
+	wantSame(t, "GC stacks", o.nodes["n1"]["on.gc"].valuesIn(0, 2e9), []float64{0.5, 0.5})
+	wantSame(t, "requests", o.requests, []run.RequestSample{{T: 7, Node: "n1"}})
+	wantSame(t, "leader events", len(o.leaderEvents), 1)
+	offered, _ := o.causes.Rates(secs(0, 2).export())
+	wantSame(t, "rate that package causes sees", offered, 50)
+}
+
+func TestWarmUpIsSkippedOnlyInRunsOverEightSeconds(t *testing.T) {
+	for load, want := range map[span]int64{secs(1, 9): 1e9, secs(1, 9.5): 2e9} {
+		wantSame(t, "start", readRun(fstest.MapFS{}, tableWithOps(t), load).start, want)
+	}
+}
+
+func TestMissingDataIsDescribed(t *testing.T) {
+	var o Observed
+	o.recordMissingData("events", fs.ErrNotExist)
+	o.recordMissingData("stacks", fs.ErrPermission)
+	wantSame(t, "notes", o.missingData, []string{"events: not recorded in this run", "stacks: permission denied"})
+}
+
+func TestAddOpsSortsOperationsDueInSpan(t *testing.T) {
+	var ops []history.Op
+	for _, due := range []int64{9, 15, 10, 20, 19} {
+		ops = append(ops, history.Op{Kind: history.Get, Due: due, Call: due, Return: due + 5})
+	}
+	var o Observed
+	o.addOps(tableWithOps(t, ops...), span{10, 20})
+	wantSame(t, "due times", dueTimesOf(o.ops), []int64{10, 15, 19})
+}
+
+func leaderEventAt(at int64, node string) run.Event {
+	return run.Event{T: at, Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Term: 1})}
+}
+
+func loadEndedAt(at int64) run.Event {
+	return run.Event{T: at, Type: run.LoadEnded, Data: run.Pack(run.LoadData{})}
+}
+
+func stallEvent(node string, how run.Standstill, s span) run.Event {
+	return run.Event{T: s.to, Type: run.NodeStood, Node: node, Data: run.Pack(stallOf(how, s))}
+}
+
+func observedEvents(t *testing.T, events ...run.Event) *Observed {
+	t.Helper()
+	o := &Observed{}
+	if err := o.readEvents(fstest.MapFS{run.EventsFile: asJSONLines(t, events...)}); err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+func TestReadEventsFindsEndOfLoadLeadersAndGroups(t *testing.T) {
+	leader := leaderEventAt(1, "n1")
+	ready := run.Event{T: 9, Type: run.NodeReady, Node: "n2", Group: "db"}
+	o := observedEvents(t, leader, leaderEventAt(2, ""),
+		run.Event{T: 3, Type: run.NonReplica, Node: "n3", Group: "proxy"}, loadEndedAt(5), ready)
+	wantSame(t, "end of the load", o.loadEndTime, 5)
+	wantSame(t, "leader events", len(o.leaderEvents), 1)
+	wantSame(t, "leader", o.leaderIn(span{3, 9}), "n1")
+	wantSame(t, "groups", o.nonReplicaGroups, map[string]string{"n3": "proxy"})
+	wantSame(t, "end of the last of two loads", observedEvents(t, loadEndedAt(5), loadEndedAt(7), ready).loadEndTime, 7)
+	wantSame(t, "end of an interrupted load", observedEvents(t, leader, ready).loadEndTime, 9)
+}
+
+func TestOnlyDownTimeIsLimitedToMembership(t *testing.T) {
+	type stalls = map[string][]run.StoodData
+	started := run.Event{T: 10, Type: run.NodeStarted, Node: "n1"}
+	for _, tt := range []struct {
+		name   string
+		events []run.Event
+		want   stalls
+	}{
+		{
+			"down before and after its start",
+			[]run.Event{started, stallEvent("n1", run.NodeDown, span{0, 10}), stallEvent("n1", run.NodeDown, span{5, 20})},
+			stalls{"n1": {stallOf(run.NodeDown, span{10, 20})}},
+		},
+		{
+			"frozen although not a member",
+			[]run.Event{started, stallEvent("n2", run.NodeFrozen, span{5, 20})},
+			stalls{"n2": {stallOf(run.NodeFrozen, span{5, 20})}},
+		},
+		{
+			"no starts were recorded",
+			[]run.Event{stallEvent("n2", run.NodeDown, span{5, 20})},
+			stalls{"n2": {stallOf(run.NodeDown, span{5, 20})}},
+		},
+		{
+			"the event names no node",
+			[]run.Event{started, stallEvent("", run.NodeDown, span{5, 20})},
+			stalls{"": {stallOf(run.NodeDown, span{5, 20})}},
+		},
+	} {
+		wantSame(t, tt.name, observedEvents(t, tt.events...).stalls, tt.want)
+	}
+}
+
+func TestRestartedNodeIsDownUntilReady(t *testing.T) {
+	var events []run.Event
+	for at, kind := range []run.EventType{
+		run.NodeStarted, run.NodeReady, // the first start is no restart
+		run.NodeOOM, run.NodeStarted, run.NodeOOM, run.NodeStarted, run.NodeReady, // two attempts
+		run.NodeReady, run.NodeStarted, run.NodeReady,
+	} {
+		events = append(events, run.Event{T: int64(at), Type: kind, Node: "n1"})
+	}
+	want := []run.StoodData{stallOf(run.NodeDown, span{3, 6}), stallOf(run.NodeDown, span{8, 9})}
+	wantSame(t, "periods", restartPeriods(events), map[string][]run.StoodData{"n1": want})
+}
+
+func TestMembershipLastsFromStartOrJoinUntilLeaving(t *testing.T) {
+	changed := func(kind string) run.Event { return run.Event{Type: run.MemberChanged, Kind: kind} }
+	events := []run.Event{
+		0:  changed(run.MemberJoining),
+		1:  {Type: run.NodeReady, Kind: run.MemberJoined},
+		2:  {Type: run.NodeStarted},
+		3:  {Type: run.NodeStarted},
+		4:  changed(run.MemberDown),
+		5:  {Type: run.NodeReady, Kind: run.MemberRemoved},
+		6:  changed(run.MemberLeaving),
+		7:  changed(run.MemberRemoved),
+		8:  changed(run.MemberJoined),
+		9:  changed(run.MemberJoined),
+		10: changed(run.MemberRemoved),
+	}
+	for at := range events {
+		events[at].T = int64(at)
+		events[at].Node = "n1"
+	}
+	wantSame(t, "memberships", memberships(events), map[string][]span{"n1": {{2, 6}, {8, 10}}})
+}

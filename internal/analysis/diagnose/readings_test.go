@@ -1,0 +1,125 @@
+package diagnose
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/run"
+)
+
+// steadySecond returns one second of a node that serves 100 requests. Each metric is constant, and a gauge has ten
+// samples.
+func steadySecond(rates metricRates) nodePeriod {
+	metrics := nodeMetrics{}
+	for key, v := range rates {
+		source, name, _ := strings.Cut(key, ".")
+		if m, _ := run.MetricNamed(source, name); m.Kind != run.Counter {
+			metrics[key] = seriesEvery(sampleInterval, slices.Repeat([]float64{v}, 10)...)
+			continue
+		}
+		totals := make([]float64, 11)
+		for i := range totals {
+			totals[i] = v * float64(i) / 10
+		}
+		metrics[key] = seriesEvery(sampleInterval, totals...)
+	}
+	o := &Observed{nodes: map[string]nodeMetrics{"n1": metrics}}
+	return nodePeriod{&period{observed: o, span: secs(0, 1), requestRate: 100e-9, classRequestRate: 100e-9}, "n1"}
+}
+
+// timeShareReading returns the reading of a state in which one thread spends a share of its time.
+func timeShareReading(share, wait float64) meterReading {
+	return meterReading{known: true, value: share, threadTime: share, utilization: share, wait: wait}
+}
+
+// sampledReading returns the reading of a sampled mean whose lower confidence bound is lowerBound.
+func sampledReading(mean, lowerBound, wait float64) meterReading {
+	return meterReading{known: true, sampled: true, value: mean, threadTime: mean, utilization: lowerBound, wait: wait}
+}
+
+func stallOf(how run.Standstill, s span) run.StoodData {
+	return run.StoodData{How: how, Still: run.Still{Start: s.from, End: s.to}}
+}
+
+func TestBlackBoxHidesOnlyRuntimeMetrics(t *testing.T) {
+	w := steadySecond(metricRates{"runtime.gc_cpu_ns": 1, "cgroup.cpu_ns": 1})
+	visible := func() [2]bool { return [2]bool{w.series("runtime.gc_cpu_ns") != nil, w.series("cgroup.cpu_ns") != nil} }
+	wantSame(t, "white box", visible(), [2]bool{true, true})
+	w.observed.blackbox = true
+	wantSame(t, "black box", visible(), [2]bool{false, true})
+}
+
+func TestRequestWaitsForTimedCallUnlessCallsAreRare(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		rates metricRates
+		want  meterReading
+	}{
+		{"no count", metricRates{"device.fsync_ns": 2e8}, meterReading{}},
+		{"no time", metricRates{"device.fsync_count": 100}, meterReading{}},
+		{
+			"a call for each request",
+			metricRates{"device.fsync_ns": 2e8, "device.fsync_count": 100},
+			meterReading{known: true, value: 2e6, threadTime: 0.2, utilization: 0.2, wait: 2e6},
+		},
+		{
+			"one request in ten makes a call, and one in fifty arrives during a call",
+			metricRates{"device.fsync_ns": 2e7, "device.fsync_count": 10},
+			meterReading{known: true, value: 2e6, threadTime: 0.02, utilization: 0.02, wait: 0.12 * 2e6},
+		},
+		{
+			"a call that hangs",
+			metricRates{"device.fsync_ns": 1e9, "device.fsync_count": 0},
+			meterReading{known: true, value: 1e9, threadTime: 1, utilization: 1, wait: 1e9},
+		},
+	} {
+		wantSame(t, tt.name, steadySecond(tt.rates).readTimedCalls("device.fsync"), tt.want)
+	}
+}
+
+func TestRecordedStallDelaysRequestByHalfItsLength(t *testing.T) {
+	half := stallOf(run.NodeDown, secs(0.5, 2.5))
+	whole := stallOf(run.NodeDown, secs(0, 1))
+	for _, tt := range []struct {
+		name   string
+		stalls map[string][]run.StoodData
+		want   meterReading
+	}{
+		{"stalls were not recorded", nil, meterReading{}},
+		{"another kind", map[string][]run.StoodData{"n1": {stallOf(run.NodeFrozen, secs(0, 1))}}, timeShareReading(0, 0)},
+		{"half of the requests meet a stall of 2 s", map[string][]run.StoodData{"n1": {half}}, timeShareReading(0.5, 5e8)},
+		{"stalls overlap", map[string][]run.StoodData{"n1": {half, whole}}, timeShareReading(1, 1e9)},
+	} {
+		w := steadySecond(nil)
+		w.observed.stalls = tt.stalls
+		wantSame(t, tt.name, w.readRecordedStalls(run.NodeDown), tt.want)
+	}
+}
+
+// The lower bound of a mean of n samples is mean - 2·√(mean/n).
+func TestSampledReadingUsesLowerBoundForItsSamplingRate(t *testing.T) {
+	w := steadySecond(metricRates{"threads.in_file": 0.9, "off.lock": 0.5, "on.lock": 0.4})
+	same := func(busy float64) float64 { return busy }
+	wantSame(t, "10 thread states", w.readSampledThreads("threads.in_file"), sampledReading(0.9, 0.3, 7.5e6))
+	wantSame(t, "50 waiting stacks", w.readStacks("off.lock", same), sampledReading(0.5, 0.3, 0.3))
+	wantSame(t, "490 running stacks", w.readStacks("on.lock", same), sampledReading(0.4, 0.4-4.0/70, 0.4-4.0/70))
+	wantSame(t, "no thread states", w.readSampledThreads("threads.in_fsync"), meterReading{})
+	wantSame(t, "no stacks", w.readStacks("on.gc", same), meterReading{})
+}
+
+func TestReadingsAreCombined(t *testing.T) {
+	unknown := meterReading{wait: 9}
+	idle := timeShareReading(0, 0)
+	short := timeShareReading(0.25, 1)
+	long := sampledReading(0.5, 0.125, 2)
+	sum := meterReading{known: true, sampled: true, value: 0.75, threadTime: 0.75, utilization: 0.25, wait: 3}
+	wantSame(t, "first known", firstKnownReading(unknown, short, long), short)
+	wantSame(t, "largest", largestWait(short, long, unknown, short), long)
+	wantSame(t, "largest of equals", largestWait(short, timeShareReading(1, 1)), short)
+	wantSame(t, "largest without a wait", largestWait(unknown, idle), idle)
+	wantSame(t, "sum", addReadings(short, long), sum)
+	wantSame(t, "sum in the other order", addReadings(long, short), sum)
+	wantSame(t, "unknown plus known", addReadings(meterReading{}, short), short)
+	wantSame(t, "known plus unknown", addReadings(short, meterReading{}), short)
+}

@@ -1,0 +1,83 @@
+package diagnose
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestLeaderComesFromRoleMetricThenEventsThenTraffic(t *testing.T) {
+	role := func(v float64) nodeMetrics { return nodeMetrics{"runtime.raft_role": seriesEvery(10, v)} }
+	traffic := func(sent, received float64) nodeMetrics {
+		return nodeMetrics{
+			"tcp.peer_sent_bytes": seriesEvery(10, 0, sent), "tcp.peer_received_bytes": seriesEvery(10, 0, received),
+		}
+	}
+	type nodes = map[string]nodeMetrics
+	all := nodes{"n1": role(0), "n2": role(2), "n3": traffic(9, 1)}
+	events := []run.Event{{T: 0, Node: "n2"}, {T: 5, Node: "n1"}, {T: 6, Node: "n2"}}
+	unsent := nodeMetrics{"tcp.peer_received_bytes": seriesEvery(20, 5, 0)}
+	unsent["tcp.peer_received_bytes"].times[1] = 4e9 // too long a gap to interpolate
+	for _, tt := range []struct {
+		name string
+		o    Observed
+		want string
+	}{
+		{"the role metric", Observed{nodes: all, leaderEvents: events}, "n2"},
+		{"the last event up to the middle", Observed{nodes: nodes{"n1": {}, "n3": all["n3"]}, leaderEvents: events}, "n1"},
+		{"a black box has only traffic", Observed{nodes: all, leaderEvents: events, blackbox: true}, "n3"},
+		{"the largest net sender", Observed{nodes: nodes{"n1": traffic(9, 1), "n2": traffic(20, 18)}}, "n1"},
+		{"no net sender", Observed{nodes: nodes{"n1": traffic(5, 5), "n2": traffic(1, 9)}}, ""},
+		{"a single node", Observed{nodes: nodes{"n1": traffic(9, 1)}}, ""},
+		{"no usable traffic", Observed{nodes: nodes{"n1": unsent, "n2": {"tcp.peer_sent_bytes": seriesEvery(10, 0, 9)}}}, ""},
+		{"a proxy never leads", Observed{nodes: all, blackbox: true, nonReplicaGroups: map[string]string{"n3": "lb"}}, ""},
+	} {
+		wantSame(t, tt.name, tt.o.leaderIn(span{0, 10}), tt.want)
+	}
+}
+
+func TestRoleMetricTakesPrecedenceExceptInBlackBox(t *testing.T) {
+	o := &Observed{nodes: map[string]nodeMetrics{
+		"n1": {"runtime.raft_role": seriesEvery(10, 2)},
+		"n2": {"runtime.raft_role": seriesEvery(10, 2)},
+		"n3": {"runtime.raft_role": seriesEvery(10, 0)},
+		"n4": {},
+	}}
+	roles := func(names ...string) (out []string) {
+		for _, name := range names {
+			out = append(out, o.role(name, span{0, 10}))
+		}
+		return out
+	}
+	wantSame(t, "nodes", roles("n1", "n2", "n3", "n4"), []string{roleLeader, roleLeader, roleFollower, roleFollower})
+	wantSame(t, "not nodes", roles("", hostNode, clientEnd, cacheNode), []string{"", "", "", ""})
+	o.blackbox = true
+	wantSame(t, "black box", roles("n1", "n3"), []string{"", ""})
+}
+
+func TestSeveralLeadersAreRecognizedFromEvents(t *testing.T) {
+	event := func(at int64, node string, d run.LeaderData, nodes ...string) run.Event {
+		return run.Event{T: at, Type: run.LeaderChanged, Node: node, Nodes: nodes, Data: run.Pack(d)}
+	}
+	plain := run.LeaderData{}
+	shard := run.LeaderData{Shard: new(1)}
+	for _, tt := range []struct {
+		name     string
+		events   []run.Event
+		blackbox bool
+		want     bool
+	}{
+		{"the only leader", []run.Event{event(0, "n1", plain)}, false, false},
+		{"leads a replica set", []run.Event{event(0, "n1", run.LeaderData{Set: "east"})}, false, true},
+		{"leads a shard from the middle of the span", []run.Event{event(5, "n1", shard)}, false, true},
+		{"leads a shard only later", []run.Event{event(6, "n1", shard)}, false, false},
+		{"leads a shard of a black box", []run.Event{event(0, "n1", shard)}, true, false},
+		{"lost its shard", []run.Event{event(0, "n1", shard), event(1, "n2", shard)}, false, false},
+		{"is in the list of leaders", []run.Event{event(0, "n2", plain, "n2", "n1")}, false, true},
+		{"was never in the list", []run.Event{event(0, "n2", plain, "n2", "n3")}, false, false},
+		{"left the list", []run.Event{event(0, "n2", plain, "n2", "n1"), event(1, "n2", plain, "n2")}, false, true},
+	} {
+		o := &Observed{leaderEvents: tt.events, blackbox: tt.blackbox}
+		wantSame(t, tt.name, o.isOneOfSeveralLeaders("n1", span{0, 10}), tt.want)
+	}
+}

@@ -1,0 +1,223 @@
+package diagnose
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"testing"
+	"testing/fstest"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"brownout/internal/analysis/causes"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// wantSame fails the test if got and want differ by more than rounding. It treats nil and empty collections as equal.
+func wantSame[T any](t *testing.T, name string, got, want T) {
+	t.Helper()
+	if reflect.DeepEqual(got, want) {
+		return
+	}
+	unexported := cmp.Exporter(func(reflect.Type) bool { return true })
+	diff := cmp.Diff(want, got, unexported, cmpopts.EquateApprox(1e-12, 1e-15), cmpopts.EquateNaNs(),
+		cmpopts.EquateEmpty())
+	if diff != "" {
+		t.Errorf("%s (-want +got):\n%s", name, diff)
+	}
+}
+
+// secs returns the span between two times in seconds.
+func secs(from, to float64) span { return span{int64(from * 1e9), int64(to * 1e9)} }
+
+// seriesEvery returns a series with a sample every step ns, from time 0.
+func seriesEvery(step int64, values ...float64) *series {
+	s := &series{values: values}
+	for i := range values {
+		s.times = append(s.times, int64(i)*step)
+	}
+	return s
+}
+
+// asJSONLines returns a file with one line for each record.
+func asJSONLines[T any](t *testing.T, records ...T) *fstest.MapFile {
+	t.Helper()
+	file := &fstest.MapFile{}
+	for _, r := range records {
+		line, err := json.Marshal(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		file.Data = append(append(file.Data, line...), '\n')
+	}
+	return file
+}
+
+// tableWithOps returns a table that is closed when the test ends.
+func tableWithOps(t *testing.T, ops ...history.Op) *history.Table {
+	table := &history.Table{}
+	for i := range ops {
+		table.Add(&ops[i])
+	}
+	t.Cleanup(func() { table.Close() })
+	return table
+}
+
+// A scriptedRun is a run without noise of the nodes n1 (the leader), n2 and n3. A write is due every 20 ms, and the
+// nodes are sampled every 250 ms.
+type scriptedRun struct {
+	seconds int64 // length of the run; 20 if 0
+	latency int64 // usual latency of a write, in ns; 1 ms if 0
+	delays  []scriptedDelay
+	calls   []scriptedCalls
+	failing span   // the writes that are due in this span fail
+	failure string // the error of those writes
+}
+
+// A scriptedDelay adds ns to the latency of the writes that are due in its span.
+type scriptedDelay struct {
+	span
+	ns int64
+}
+
+// A scriptedCalls adds ns to the duration of one kind of call on a node during its span.
+type scriptedCalls struct {
+	span
+	node, kind string
+	ns         float64
+}
+
+// Kinds of [scriptedCalls].
+const (
+	fsyncCalls = "fsync"
+	codecCalls = "codec_encode"
+	lockCalls  = "lock_apply_hold"
+)
+
+var (
+	scriptedNodes = []string{"n1", "n2", "n3"}
+	allAlong      = secs(0, 1000)
+)
+
+// onEveryNode returns the same calls for all three nodes.
+func onEveryNode(s span, kind string, ns float64) (out []scriptedCalls) {
+	for _, node := range scriptedNodes {
+		out = append(out, scriptedCalls{s, node, kind, ns})
+	}
+	return out
+}
+
+// slowLeaderDisk returns a run in which n1's fsyncs, and so the writes, take 8 ms longer in each of the spans.
+func slowLeaderDisk(seconds int64, spans ...span) scriptedRun {
+	r := scriptedRun{seconds: seconds}
+	for _, s := range spans {
+		r.delays = append(r.delays, scriptedDelay{s, 8e6})
+		r.calls = append(r.calls, scriptedCalls{s, "n1", fsyncCalls, 8e6})
+	}
+	return r
+}
+
+func (r scriptedRun) end() int64 {
+	if r.seconds == 0 {
+		return 20e9
+	}
+	return r.seconds * 1e9
+}
+
+func (s span) includes(at int64) bool { return s.from <= at && at < s.to }
+
+func (r scriptedRun) ops() (ops []history.Op) {
+	for at := int64(0); at < r.end(); at += 20e6 {
+		op := history.Op{ID: at/20e6 + 1, Kind: history.Put, Outcome: history.OK, Due: at, Call: at}
+		op.Return = at + max(r.latency, 1e6)
+		for _, d := range r.delays {
+			if d.includes(at) {
+				op.Return += d.ns
+			}
+		}
+		if r.failing.includes(at) {
+			op.Outcome = history.Fail
+			op.Error = r.failure
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+func (r scriptedRun) samples() (out []run.Sample) {
+	// There is one call every 2^24 ns, a little more than one for each write. A power of two keeps the means exact.
+	const callsPerSample = float64(scanStep) / (1 << 24)
+	totals := map[[2]string]float64{}
+	for at := int64(0); at <= r.end(); at += scanStep {
+		count := float64(at/scanStep) * callsPerSample
+		for _, node := range scriptedNodes {
+			device := map[string]float64{"fsync_count": count, "fsync_ns": totals[[2]string{node, fsyncCalls}]}
+			runtime := map[string]float64{"raft_role": 2 * float64(btoi(node == "n1"))}
+			for _, kind := range []string{codecCalls, lockCalls} {
+				runtime[kind+"_count"] = count
+				runtime[kind+"_ns"] = totals[[2]string{node, kind}]
+			}
+			out = append(out, run.Sample{T: at, Node: node, Source: run.DeviceSource, Values: device},
+				run.Sample{T: at, Node: node, Source: run.RuntimeSource, Values: runtime})
+		}
+		for _, c := range r.calls {
+			if c.includes(at) {
+				totals[[2]string{c.node, c.kind}] += c.ns * callsPerSample
+			}
+		}
+	}
+	return out
+}
+
+// buffered returns a live buffer that holds the whole run.
+func (r scriptedRun) buffered() *Recent {
+	recent := NewRecent()
+	recent.Add(r.samples(), r.ops())
+	recent.observed.end = r.end()
+	return recent
+}
+
+func (r scriptedRun) observed() *Observed { return r.buffered().observed }
+
+// observedWithCauses is like observed, but also lets package causes read the operations and the given events.
+func (r scriptedRun) observedWithCauses(t *testing.T, events ...run.Event) *Observed {
+	o := r.observed()
+	o.causes = causes.Read(fstest.MapFS{run.EventsFile: asJSONLines(t, events...)}, tableWithOps(t, r.ops()...))
+	return o
+}
+
+// gcStackSamples returns a stack sample for each second of s, in which n1's garbage collector uses the given CPUs.
+func gcStackSamples(s span, cpus float64) (out []run.StackSample) {
+	for at := s.from + 1e9; at <= s.to; at += 1e9 {
+		on := []run.Stack{{Frames: "runtime.gcBgMarkWorker", NS: int64(cpus * 1e9)}}
+		out = append(out, run.StackSample{T: at, For: 1e9, Node: "n1", On: on})
+	}
+	return out
+}
+
+// opsTaking returns n successful operations of one kind and latency, which are due every ns from the given time.
+func opsTaking(kind history.Kind, n int, from, latency int64) (ops []packedOp) {
+	var packer opPacker
+	for i := range int64(n) {
+		due := from + i
+		op := history.Op{Kind: kind, Outcome: history.OK, Due: due, Call: due, Return: due + latency}
+		ops = append(ops, packer.pack(&op))
+	}
+	return ops
+}
+
+// observedOps returns observations that hold only the given operations.
+func observedOps(lists ...[]packedOp) *Observed {
+	o := &Observed{ops: slices.Concat(lists...)}
+	sortByDue(o.ops)
+	return o
+}
+
+func dueTimesOf(ops []packedOp) (times []int64) {
+	for _, op := range ops {
+		times = append(times, op.due)
+	}
+	return times
+}

@@ -1,0 +1,25 @@
+package diagnose
+
+import (
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/run"
+)
+
+func TestTimelineIncludesTimeFromStackSamples(t *testing.T) {
+	accounts, err := Timeline(fstest.MapFS{
+		run.TelemetryFile: asJSONLines(t, scriptedRun{seconds: 4}.samples()...),
+		run.StacksFile:    asJSONLines(t, gcStackSamples(secs(0, 4), 0.5)...),
+		run.EventsFile:    asJSONLines(t, loadEndedAt(4e9)),
+	}, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var windows []span
+	for _, a := range accounts {
+		windows = append(windows, span{a.Start, a.End})
+		wantSame(t, "time in GC", a.Nodes[0].Time[run.InGC], 0.5)
+	}
+	wantSame(t, "windows", windows, []span{secs(0, 2), secs(2, 4)})
+}
