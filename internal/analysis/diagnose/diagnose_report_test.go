@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -19,7 +20,8 @@ func TestRunWithoutOperationsHasNothingToDiagnose(t *testing.T) {
 
 func TestOnlyRunOverFiveMinutesIsDiagnosedInSteps(t *testing.T) {
 	for length, stepped := range map[int64]bool{longRunThreshold: false, longRunThreshold + 1: true} {
-		table := tableWithOps(t, history.Op{Kind: history.Get}, history.Op{Kind: history.Get, Due: length, Call: length})
+		last := history.Op{Kind: history.Get, Due: length, Call: length}
+		table := tableWithOps(t, history.Op{Kind: history.Get}, last)
 		b := Of(fstest.MapFS{}, table, Options{}).Bottleneck
 		wantSame(t, "the bottleneck covers only the last step", b.Start > warmUpTime, stepped)
 		wantSame(t, "end", b.End, length)
@@ -50,42 +52,114 @@ func outlineSlowdowns(all []*finding) (out []slowdownOutline) {
 
 // A slow period reaches one scan step beyond its fault, and a baseline keeps another half second away.
 func TestSlowdownsAreFoundAndComparedWithQuietTime(t *testing.T) {
-	const refusal = "quota exceeded"
-	slowFollower := func(s span, ns float64) scriptedCalls { return scriptedCalls{s, "n2", fsyncCalls, ns} }
+	type outlines = []slowdownOutline
+	fault := secs(8, 12)
+	quiet := secs(0, 7.25)
 	afterFollower := func(ns float64) scriptedRun {
 		r := slowLeaderDisk(20, secs(16, 20))
 		r.calls = append(r.calls, scriptedCalls{secs(10, 12), "n2", codecCalls, ns})
 		return r
 	}
+	doubled := []scriptedDelay{{fault, 1e6}}
 	for _, tt := range []struct {
 		name string
 		run  scriptedRun
-		want []slowdownOutline
+		want outlines
 	}{
 		{"nothing", scriptedRun{}, nil},
-		{"a slow disk", slowLeaderDisk(20, secs(8, 12)), []slowdownOutline{{secs(8, 12.25), secs(0, 7.25), true, false}}},
+		{"a slow disk", slowLeaderDisk(20, fault), outlines{{secs(8, 12.25), quiet, true, false}}},
 		{"a brief rise in latency", scriptedRun{delays: []scriptedDelay{{secs(8, 9), 8e6}}}, nil},
+		{"a mild rise without a cause", scriptedRun{delays: doubled}, nil},
+		{
+			"a mild rise with a hot key",
+			scriptedRun{delays: doubled, hotKey: []span{fault}},
+			outlines{{secs(7.75, 12), quiet, false, false}},
+		},
 		{
 			"a slow follower",
-			scriptedRun{calls: []scriptedCalls{slowFollower(secs(8, 12), 8e6)}},
-			[]slowdownOutline{{secs(8, 12.25), secs(0, 7.5), false, false}},
-		},
-		{"a slight wait stays in the baseline", afterFollower(4e5), []slowdownOutline{{secs(16, 20), secs(5.25, 15.25), true, false}}},
-		{"a longer wait does not", afterFollower(1.1e6), []slowdownOutline{{secs(16, 20), secs(0, 9.5), true, false}}},
-		{
-			"writes time out",
-			scriptedRun{failing: secs(8, 12), failure: "timeout"},
-			[]slowdownOutline{{secs(7.75, 12), secs(0, 7.25), true, true}},
+			scriptedRun{calls: []scriptedCalls{{fault, "n2", fsyncCalls, 8e6}}},
+			outlines{{secs(8, 12.25), secs(0, 7.5), false, false}},
 		},
 		{
-			"writes are refused briefly",
-			scriptedRun{failing: secs(8, 8.25), failure: refusal},
-			[]slowdownOutline{{span{8e9, 8241e6}, secs(0, 7.5), true, true}},
+			"a slight wait stays in the baseline", afterFollower(4e5),
+			outlines{{secs(16, 20), secs(5.25, 15.25), true, false}},
 		},
-		{"all writes fail", scriptedRun{failing: allAlong, failure: "timeout"}, []slowdownOutline{{secs(0, 20), span{}, false, true}}},
+		{"a longer wait does not", afterFollower(11e5), outlines{{secs(16, 20), secs(0, 9.5), true, false}}},
 	} {
 		wantSame(t, tt.name, outlineSlowdowns(tt.run.observedWithCauses(t).findSlowdowns()), tt.want)
 	}
+}
+
+// A period of refusals lasts from the first refused call to the last response.
+func TestFailuresRefusalsAndBacklogsAreSlowdowns(t *testing.T) {
+	type outlines = []slowdownOutline
+	fault := secs(8, 12)
+	quiet := secs(0, 7.25)
+	refusing := func(s span, spared int64, slowDisk ...span) scriptedRun {
+		r := slowLeaderDisk(20, slowDisk...)
+		r.failing = s
+		r.failure = "quota exceeded"
+		r.spared = spared
+		return r
+	}
+	for _, tt := range []struct {
+		name string
+		run  scriptedRun
+		want outlines
+	}{
+		{"timeouts", scriptedRun{failing: fault, failure: "timeout"}, outlines{{secs(7.75, 12), quiet, true, true}}},
+		{"refusals", refusing(fault, 0), outlines{{span{8e9, 11.981e9}, quiet, true, true}}},
+		{"refusals during a slow disk", refusing(fault, 0, fault), outlines{{secs(8, 12.25), quiet, true, true}}},
+		{
+			"a quarter of the writes are refused, and later the disk is slow", refusing(fault, 3, secs(16, 20)),
+			outlines{{span{8e9, 11.921e9}, secs(0, 7.5), true, true}, {secs(16, 20), secs(0, 7.5), true, false}},
+		},
+		{
+			"brief refusals, and later the disk is slow", refusing(secs(4, 4.25), 0, secs(12, 20)),
+			outlines{{span{4e9, 4.241e9}, secs(0, 3.5), true, true}, {secs(12, 20), secs(1.25, 11.25), true, false}},
+		},
+		{
+			"all writes wait for a free client",
+			scriptedRun{latency: 30e6, queued: 25e6},
+			outlines{{span: secs(0, 20), failing: true}},
+		},
+	} {
+		wantSame(t, tt.name, outlineSlowdowns(tt.run.observedWithCauses(t).findSlowdowns()), tt.want)
+	}
+}
+
+func TestRunInWhichAllWritesFailIsOneSlowdown(t *testing.T) {
+	got := scriptedRun{failing: allAlong}.observed().findSlowdowns()
+	wantSame(t, "slowdowns", outlineSlowdowns(got), []slowdownOutline{{span: secs(0, 20), failing: true}})
+}
+
+func TestWarmUpServesAsBaselineOnlyIfNoOtherIsLongEnough(t *testing.T) {
+	for fault, want := range map[span]span{secs(2.5, 10): secs(0, 1.75), secs(2.75, 10): secs(1, 2)} {
+		r := slowLeaderDisk(10, fault)
+		r.delays[0].ns = 20e6 // enough for a scan window that is half in the fault to be severe
+		o := r.observed()
+		o.start = warmUpTime
+		wantSame(t, "slowdowns", outlineSlowdowns(o.findSlowdowns()), []slowdownOutline{{fault, want, true, false}})
+	}
+}
+
+func TestTracedSlowdownLastsAsLongAsClientsAreSlow(t *testing.T) {
+	r := slowLeaderDisk(20, secs(8, 12))
+	r.delays = []scriptedDelay{{secs(8, 14), 8e6}}
+	fast := clientFlow()
+	slow := clientFlow(parsePart(8, "disk"))
+	fast.count, slow.count = 12, 12 // about as many as there are writes
+	o := r.observed()
+	wantSame(t, "from node metrics", o.findSlowdowns()[0].now.span, secs(8, 12.25))
+	o.requests = slices.Concat(requestSamplesOf(secs(0, 8), fast), requestSamplesOf(secs(8, 14), slow),
+		requestSamplesOf(secs(14, 20), fast))
+	wantSame(t, "from traced requests", o.findSlowdowns()[0].now.span, secs(8, 14))
+}
+
+func TestReportNotesThatUnexplainedSlowdownHasNoTraceRecords(t *testing.T) {
+	o := &Observed{fsys: fstest.MapFS{}, table: tableWithOps(t)}
+	d := o.report([]*finding{sketchedFinding{before: 1e6, now: 9e6}.build()}, sketchedFinding{now: 1e6}.build())
+	wantSame(t, "missing", d.Missing, []string{"request traces: not recorded in this run"})
 }
 
 func TestCandidateWidensOverSlowPeriodsThatNoOtherCandidateHas(t *testing.T) {
@@ -137,7 +211,7 @@ func TestSeverityIsLogOfWorstFactorTimesLength(t *testing.T) {
 	}{
 		{"eight times the latency", sketch{before: 1, now: 8}, math.Log(8) * 4e9},
 		{"no baseline", sketch{now: 8}, 0},
-		{"failures count as a factor of 100", sketch{before: 1, now: 1, noImpact: true, failing: true}, math.Log(100) * 4e9},
+		{"failures count as 100", sketch{before: 1, now: 1, noImpact: true, failing: true}, math.Log(100) * 4e9},
 		{"no impact", sketch{before: 1, now: 8, noImpact: true}, -1 / (4e9 + 1)},
 	} {
 		wantSame(t, tt.name, tt.finding.build().severity(), tt.want)
@@ -207,7 +281,11 @@ func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
 			[]*finding{slowdown(3e6, lockMeter), slowdown(9e6, fsyncMeter), slowdown(9e6, lockMeter)},
 			wholeRun(1e6), disk(3),
 		},
-		{"the worst is distorted", []*finding{distorted(slowdown(99e6, lockMeter)), slowdown(9e6, fsyncMeter)}, nil, disk(1)},
+		{
+			"the worst is distorted",
+			[]*finding{distorted(slowdown(99e6, lockMeter)), slowdown(9e6, fsyncMeter)},
+			nil, disk(1),
+		},
 		{"the only slowdown is distorted", []*finding{distorted(slowdown(9e6, lockMeter))}, wholeRun(1e6), notChecked},
 		{"the whole run is distorted", nil, distorted(wholeRun(1e6)), notChecked},
 		{

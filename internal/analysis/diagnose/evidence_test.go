@@ -1,385 +1,267 @@
 package diagnose
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
+	"brownout/internal/analysis/trace"
 	"brownout/internal/run"
 )
 
-// rampDuring returns a counter of 20 s that grows by rate per ns during s.
-func rampDuring(s span, rate float64) *series {
-	var totals []float64
-	for at := int64(0); at <= 20e9; at += scanStep {
-		totals = append(totals, rate*float64(s.overlap(span{0, at})))
-	}
-	return seriesEvery(scanStep, totals...)
-}
-
-// writeMetrics returns the client metrics of a [scriptedRun] whose writes take now ns instead of before.
-func writeMetrics(before, now float64) []run.Felt {
-	return []run.Felt{
-		{What: "p50(put)", Before: before, Now: now, Unit: "ns"},
-		{What: "p99(put)", Before: before, Now: now, Unit: "ns"},
-		{What: "throughput", Before: 50 * float64(btoi(before > 0)), Now: 50, Unit: "per_s"},
-	}
-}
-
-func TestPeriodIsMeasuredWithOrWithoutBaseline(t *testing.T) {
-	o := slowLeaderDisk(20, secs(8, 12)).observed()
-	o.nodes[hostNode] = nodeMetrics{"host.outer_throttled_ns": rampDuring(secs(8, 9), 1)}
-	g := &slowdownCandidate{span: secs(8, 12)}
-	f := o.analyzePeriod(g, []span{secs(0, 7)})
-	wantSame(t, "baseline", f.baselineSpan, secs(0, 7))
-	wantSame(t, "latencies", []float64{f.before.latency, f.now.latency}, []float64{1e6, 9e6})
-	wantSame(t, "offered and served", [][2]float64{f.offeredRate, f.servedRate}, [][2]float64{{50, 50}, {50, 50}})
-	wantSame(t, "metrics", f.impact, writeMetrics(1e6, 9e6))
-	wantSame(t, "factor", f.impactFactor, 9)
-	wantSame(t, "share of outer throttling", f.outerThrottledShare, 0.25)
-	wantSame(t, "reason for node metrics", f.fallbackReason, reasonNotTraced)
-
-	f = o.analyzePeriod(g, nil)
-	wantSame(t, "no baseline", f.before, nil)
-	wantSame(t, "metrics without a baseline", f.impact, writeMetrics(0, 9e6))
-	wantSame(t, "reason without a baseline", f.fallbackReason, reasonNotTraced)
-}
-
-func TestTargetIsInstrumentedIfLeaderTimesItsLocks(t *testing.T) {
-	o := scriptedRun{seconds: 4}.observed()
-	instrumented := func() bool { return o.analyzeWithoutBaseline(secs(2, 4)).targetIsInstrumented }
-	wantSame(t, "no lock metric", instrumented(), false)
-	o.nodes["n1"]["runtime.lock_apply_wait_ns"] = &series{}
-	wantSame(t, "a lock metric", instrumented(), true)
-	o.blackbox = true
-	o.nodes["n1"]["tcp.peer_sent_bytes"] = rampDuring(allAlong, 1)
-	o.nodes["n1"]["tcp.peer_received_bytes"] = rampDuring(allAlong, 0)
-	wantSame(t, "a black box", instrumented(), false)
-}
-
-func TestClearCauseLowersBarForClientImpact(t *testing.T) {
-	fault := secs(8, 12)
-	staysSlow := []scriptedDelay{{fault, 8e6}, {secs(12, 20), 7e6}}
-	oneWrite := func(ns int64) []scriptedDelay { return []scriptedDelay{{secs(9, 9.01), ns}} }
-	mean := run.Felt{What: "mean", Before: 1e6, Now: 3e6, Unit: "ns"}
-	for _, tt := range []struct {
-		name   string
-		delays []scriptedDelay
-		fsync  float64
-		impact []run.Felt
-		factor float64
-	}{
-		{"without a cause, the worse baseline counts", staysSlow, 0, writeMetrics(8e6, 9e6), 1},
-		{"with a cause, the faster baseline counts", staysSlow, 8e6, writeMetrics(1e6, 9e6), 9},
-		{"without a cause, the mean is ignored", oneWrite(400e6), 0, writeMetrics(1e6, 1e6), 1},
-		{"with a cause, the mean counts", oneWrite(400e6), 2e6, append(writeMetrics(1e6, 1e6), mean), 3},
-		{"the mean rose by only 30 %", oneWrite(60e6), 3e5, writeMetrics(1e6, 1e6), 1},
+func TestConfidenceGrowsWithShareOfLatency(t *testing.T) {
+	for share, want := range map[float64]float64{
+		0.6: confidenceLikely, 0.59: confidencePossible, 0.25: confidencePossible, 0.24: confidenceDoubtful,
 	} {
-		o := scriptedRun{delays: tt.delays, calls: []scriptedCalls{{fault, "n1", fsyncCalls, tt.fsync}}}.observed()
-		f := o.analyzePeriod(&slowdownCandidate{span: fault, severe: true}, []span{secs(0, 7), secs(13, 20)})
-		wantSame(t, tt.name+": metrics", f.impact, tt.impact)
-		wantSame(t, tt.name+": factor", f.impactFactor, tt.factor)
+		wantSame(t, "confidence", confidenceOf(share), want)
 	}
 }
 
-func TestLatencyRatioIsOneIfBaselineHadNoRequests(t *testing.T) {
-	f := sketchedFinding{before: 1, now: 5}.build()
-	f.before.latency = 0
-	wantSame(t, "ratio", f.latencyRatio(), 1)
-}
-
-func TestEvidenceFromNodesLowersRequiredSigmas(t *testing.T) {
+func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
 	type sketch = sketchedFinding
-	disk := func(node string, ns float64) []sketchedWait { return waitAt(node, fsyncMeter, ns) }
-	lasting := raisedAllAlong(run.InDisk, "n1")
+	disk := waitAt("n1", fsyncMeter, 4e6)
 	for _, tt := range []struct {
 		name    string
 		finding sketch
-		want    float64
+		answer  run.Answer
+		method  run.Method
+		text    string
 	}{
-		{"no wait rose", sketch{before: 1e6, now: 3e6, severe: true}, 3},
-		{"traced requests prove it", sketch{before: 1e6, now: 9e6, traced: run.OnLocks}, 0},
-		{"a tiny wait", sketch{before: 1e6, now: 2e6, waits: disk("n1", 249e3), severe: true}, 3},
-		{"a small wait in a severe period", sketch{before: 1e6, now: 2e6, waits: disk("n1", 250e3), severe: true}, 0},
-		{"the latency doubled", sketch{before: 1e6, now: 2e6, waits: disk("n1", 1e6)}, 2},
-		{"the latency tripled", sketch{before: 1e6, now: 3e6, waits: disk("n1", 1e6)}, 0},
-		{"a lasting episode", sketch{before: 1e6, now: 2e6, waits: disk("n1", 1e6), episodes: lasting}, 0},
-		{"all disks", sketch{before: 1e6, now: 3e6, waits: disk("", 1e6)}, 3},
-		{"all disks in a severe period", sketch{before: 1e6, now: 3e6, waits: disk("", 1e6), severe: true}, 2},
-		{"a follower's disk", sketch{before: 1e6, now: 3e6, waits: disk("n2", 1e6), severe: true}, 2},
+		{
+			"no cause",
+			sketch{before: 1e6, now: 9e6},
+			run.Unclear, run.ByMeters, "clients were slowed down (p50(put) 1ms → 9ms); no node metric explains it",
+		},
+		{
+			"one cause",
+			sketch{before: 1e6, now: 9e6, waits: disk},
+			run.Named, run.ByMeters, "disk on n1 (leader): fsync latency 0s → 4ms; p50(put) 1ms → 9ms",
+		},
+		{
+			"no baseline",
+			sketch{now: 9e6, waits: disk},
+			run.Named, run.ByMeters, "disk on n1 (leader): fsync latency 4ms; p50(put) 9ms, no baseline",
+		},
+		{
+			"two causes",
+			sketch{
+				before: 1e6, now: 9e6, waits: slices.Concat(disk, waitAt("n1", linkMeter, 3e6)),
+				episodes: raisedAllAlong(run.OnLink, ""),
+			},
+			run.Several, run.ByMeters,
+			"disk on n1 (leader) and network on n1 (leader): fsync latency 0s → 4ms; p50(put) 1ms → 9ms",
+		},
+		{
+			"a slow follower, and a brief wait of the leader",
+			sketch{
+				before: 1e6, now: 1e6, noImpact: true, episodes: raisedAllAlong(run.InDisk, "n2"),
+				waits: slices.Concat(waitAt("n2", fsyncMeter, 4e6), waitAt("n1", lockMeter, 2e6)),
+			},
+			run.Hidden, run.ByMeters, "disk on n2 (follower), with no client impact: fsync latency 0s → 4ms",
+		},
 	} {
-		wantSame(t, tt.name, tt.finding.build().requiredSigmas(), tt.want)
+		got := (&Observed{}).explainFinding(tt.finding.build())
+		wantSame(t, tt.name+": answer", got.Answer, tt.answer)
+		wantSame(t, tt.name+": method", got.Method, tt.method)
+		wantSame(t, tt.name+": text", got.Text, tt.text)
+		for _, s := range got.Suspects {
+			wantSame(t, tt.name+": has a share", s.Share != nil, tt.answer != run.Hidden)
+		}
 	}
 }
 
-func TestEpisodeLastsIfItCoversOverHalfOfPeriodOrOutlastsNoise(t *testing.T) {
+func TestTracedRequestsSupplySuspectAndItsRole(t *testing.T) {
+	got := (&Observed{}).explainFinding(sketchedFinding{before: 1e6, now: 9e6, traced: run.OnLocks}.build())
+	wantSame(t, "method", got.Method, run.ByRequests)
+	wantSame(t, "suspect", describeSuspect(got.Suspects[0]), "locks on n1 (leader)")
+}
+
+func TestSuspectHasTimeShareSignalsAndRemedyOfItsWait(t *testing.T) {
+	f := sketchedFinding{
+		before: 1e6, now: 9e6, usual: waitAt("n1", fsyncMeter, 1e6), waits: waitAt("n1", fsyncMeter, 7e6),
+		episodes: slices.Concat(raisedDuring(run.InDisk, "n1", secs(11, 13)), raisedAllAlong(run.InDisk, "n2")),
+	}.build()
+	function := run.Signal{Name: "threads blocked in save", Node: "n1", Now: 2, Unit: "count", Why: "stacks"}
+	f.functionSignals = map[cause]run.Signal{{run.InDisk, "n1"}: function}
+	w := stateWait{state: run.InDisk, node: "n1", reportedNS: 6e6}
+	why := stateMeters[indexOfMeter(fsyncMeter)].explanation
+	wantSame(t, "suspect", f.buildSuspect(w, f.before, 8e6, false), run.Suspect{
+		Culprit: run.CulpritDisk, Node: "n1", Role: roleLeader, Confidence: confidenceLikely, Onset: 11e9, End: 13e9,
+		Share:    new(0.75),
+		Signals:  []run.Signal{{Name: fsyncMeter, Node: "n1", Before: 1e6, Now: 7e6, Unit: "ns", Why: why}, function},
+		Evidence: []string{"n1: fsync latency 1ms → 7ms; " + why, "n1: threads blocked in save 0 → 2; stacks"},
+	}.WithRemedy())
+	wantSame(t, "signals without a baseline", len(f.buildSuspect(w, nil, 8e6, false).Signals), 1)
+}
+
+func TestSuspectIsQualifiedByKindOfItsWait(t *testing.T) {
+	type qualities struct {
+		confidence float64
+		shared     bool
+		evidence   []string
+	}
+	likely := qualities{confidence: confidenceLikely}
+	possible := qualities{confidence: confidencePossible}
+	for _, tt := range []struct {
+		name string
+		wait stateWait
+		want qualities
+	}{
+		{"a lock", stateWait{state: run.OnLocks}, likely},
+		{"a lock that may be a side effect", stateWait{state: run.OnLocks, seenIndirectly: true}, possible},
+		{"a link that may be a side effect", stateWait{state: run.OnLink, seenIndirectly: true}, likely},
+		{"CPU time is never shared", stateWait{state: run.OnCPU, causedByHost: true}, possible},
+		{"a run queue", stateWait{state: run.Runnable}, likely},
+		{"all run queues", stateWait{state: run.Runnable, onAllNodes: true}, possible},
+		{"the disk of the confined node", stateWait{state: run.InDisk, node: "n2"}, likely},
+		{
+			"the run queue of the confined node",
+			stateWait{state: run.Runnable, node: "n2"},
+			qualities{confidenceLikely, false, []string{"n2: confined to 1 of the host's CPUs"}},
+		},
+		{
+			"the host's disk",
+			stateWait{state: run.InDisk, onAllNodes: true, causedByHost: true},
+			qualities{confidencePossible, true, []string{"all nodes waited for their disks alike"}},
+		},
+	} {
+		f := sketchedFinding{before: 1e6, now: 9e6, confined: "n2"}.build()
+		tt.wait.reportedNS = 8e6
+		if tt.wait.node == "" {
+			tt.wait.node = "n1"
+		}
+		s := f.buildSuspect(tt.wait, f.before, 8e6, false)
+		wantSame(t, tt.name, qualities{s.Confidence, s.Shared, s.Evidence}, tt.want)
+	}
+}
+
+func TestSuspectWithSmallShareIsDoubtful(t *testing.T) {
+	f := sketchedFinding{before: 1e6, now: 9e6}.build()
+	s := f.buildSuspect(stateWait{state: run.InDisk, node: "n1", reportedNS: 1e6}, f.before, 8e6, false)
+	wantSame(t, "confidence", s.Confidence, confidenceDoubtful)
+}
+
+func TestLinkToClientsIsBlamedOnlyIfNoOtherLinkIsSlow(t *testing.T) {
+	toClients := waitAt("n1", clientRTTName, 4e6)
+	toPeers := waitAt("n1", linkMeter, 3e6)
+	for _, tt := range []struct {
+		waits []sketchedWait
+		peer  string
+	}{{toClients, clientEnd}, {toPeers, ""}, {slices.Concat(toClients, toPeers), ""}} {
+		f := sketchedFinding{now: 9e6, waits: tt.waits}.build()
+		wantSame(t, "peer", f.buildSuspect(stateWait{state: run.OnLink, node: "n1"}, nil, 9e6, false).Peer, tt.peer)
+	}
+}
+
+func TestSuspectCitesStageOfTracedRequests(t *testing.T) {
+	f := sketchedFinding{now: 9e6}.build()
+	f.now.stages = &stageAccount{Path: trace.Path{Latency: 9e6, Stages: map[trace.Step]float64{{Stage: "fsync"}: 5e6}}}
+	w := stateWait{state: run.InDisk, node: "n1"}
+	wantSame(t, "evidence", f.buildSuspect(w, nil, 9e6, false).Evidence, []string{
+		`traced requests spent 5ms of 9ms in "` + trace.Label("fsync") + `", queueing included`,
+	})
+}
+
+func TestSignalsAreLargestRiseAndThoseNearIt(t *testing.T) {
+	const blocked, writes = "threads blocked in file I/O", "time in file writes" // the second needs a baseline
+	names := func(base *timeAccount, fsync, inFiles, inWrites float64) (out []string) {
+		a := sketchAccount(1, slices.Concat(waitAt("n1", fsyncMeter, fsync), waitAt("n1", blocked, inFiles),
+			waitAt("n1", writes, inWrites), waitAt("n1", lockMeter, 9))...)
+		for _, s := range a.signals(cause{run.InDisk, "n1"}, base) {
+			out = append(out, s.Name)
+		}
+		return out
+	}
+	wantSame(t, "with a baseline", names(sketchAccount(1), minShare, 0.16, 1), []string{writes, blocked})
+	wantSame(t, "without a baseline", names(nil, minShare, 0.16, 1), []string{blocked, fsyncMeter})
+	wantSame(t, "nothing rose", names(nil, 0, 0, 0), []string{fsyncMeter})
+}
+
+func TestSharedDiskEvidenceCitesProbeOfHost(t *testing.T) {
+	const text = "all nodes waited for their disks alike; a probe beside them on the host's disk had fsync latency "
+	now := &timeAccount{hostFsyncLatency: 5e6}
+	wantSame(t, "no baseline", now.sharedDiskEvidence(nil), text+"5ms")
+	wantSame(t, "a baseline", now.sharedDiskEvidence(&timeAccount{hostFsyncLatency: 1e6}), text+"1ms → 5ms")
+}
+
+func TestSuspectIsDescribedWithNodeRoleAndPeer(t *testing.T) {
+	for want, s := range map[string]run.Suspect{
+		"overload":                            {Culprit: run.CulpritOverload},
+		"cpu on n1":                           {Culprit: run.CulpritCPU, Node: "n1"},
+		"cpu on proxy":                        {Culprit: run.CulpritCPU, Node: "proxy", Role: "proxy"},
+		"disk on n1, shared by all nodes":     {Culprit: run.CulpritDisk, Node: "n1", Shared: true},
+		"downstream on n1":                    {Culprit: run.CulpritDownstream, Node: "n1"},
+		"downstream on n1, calling db":        {Culprit: run.CulpritDownstream, Node: "n1", Peer: "db"},
+		"network on n1, on its link to proxy": {Culprit: run.CulpritNetwork, Node: "n1", Peer: "proxy"},
+	} {
+		wantSame(t, "text", describeSuspect(s), want)
+	}
+	wantSame(t, "no evidence", firstEvidence(run.Suspect{}), "")
+}
+
+func TestClientImpactIsSummarizedByWorstMetric(t *testing.T) {
+	metrics := []run.Felt{
+		{What: "p50(get)", Before: 1e6, Now: 3e6, Unit: "ns"},
+		{What: "p99(get)", Before: 4e6, Now: 8e6, Unit: "ns"},
+		{What: "p50(put)", Before: 2e6, Now: 3e6, Unit: "ns"},
+		{What: "throughput", Before: 16e6, Now: 4e6, Unit: "per_s"},
+	}
+	wantSame(t, "strongest", formatStrongestImpact(metrics), "throughput 16000000/s → 4000000/s")
+	wantSame(t, "strongest of none", formatStrongestImpact(nil), "too few operations")
+	wantSame(t, "highest median", formatHighestMedian(metrics), "p50(get) 3ms")
+}
+
+func TestCauseIsRuledOutOnlyIfDirectMeasurementsDidNotRise(t *testing.T) {
+	disk := func(ns float64) []sketchedWait { return waitAt("n1", fsyncMeter, ns) }
+	because := func(text string) []run.RuledOut { return []run.RuledOut{{Culprit: run.CulpritDisk, Because: text}} }
 	for _, tt := range []struct {
 		name    string
-		seconds float64
-		node    string
-		until   float64
-		want    bool
+		waits   []sketchedWait // n1's fsyncs usually take 0.5 ms
+		suspect string
+		sampled bool
+		want    []run.RuledOut
 	}{
-		{"half of the period", 4, "n1", 12, false},
-		{"more than half", 4, "n1", 12.25, true},
-		{"at another node", 4, "n2", 14, false},
-		{"3 s of a long period", 20, "n1", 13, true},
-	} {
-		f := sketchedFinding{seconds: tt.seconds, episodes: raisedDuring(run.InDisk, tt.node, secs(10, tt.until))}.build()
-		wantSame(t, tt.name, f.hasLastingEpisode(stateWait{state: run.InDisk, node: "n1"}), tt.want)
-	}
-}
-
-// A slow codec is the strongest episode, from 8 s to 12 s. The second episode is judged from 12.5 s on.
-func TestSecondEpisodeIsCauseIfItAloneSlowsClients(t *testing.T) {
-	late := secs(12, 16)
-	lock := func(ns float64) []scriptedCalls { return []scriptedCalls{{late, "n1", lockCalls, ns}} }
-	for _, tt := range []struct {
-		name     string
-		state    run.State
-		until    int64
-		calls    []scriptedCalls
-		delay    int64
-		confined bool
-		want     bool
-	}{
-		{"alone for 1.2 s", run.OnLocks, 13.7e9, lock(4e6), 4e6, false, true},
-		{"alone for less", run.OnLocks, 13.6e9, lock(4e6), 4e6, false, false},
-		{"no wait remains", run.OnLocks, 16e9, nil, 4e6, false, false},
-		{"another wait dominates", run.InDisk, 16e9, lock(4e6), 4e6, false, false},
-		// The lock is held half of the time, so queueing doubles its wait.
-		{"explains a quarter", run.OnLocks, 16e9, lock(1 << 23), 1 << 26, false, true},
-		{"explains less", run.OnLocks, 16e9, lock(1 << 23), 1<<26 + 1e6, false, false},
-		{"clients hardly notice", run.OnLocks, 16e9, lock(2e5), 2e5, false, false},
-		{"all disks may be noise", run.InDisk, 16e9, onEveryNode(late, fsyncCalls, 4e6), 4e6, false, false},
-		{"a run queue may be a backlog", run.Runnable, 16e9, nil, 4e6, false, false},
-		{"a run queue on fewer CPUs", run.Runnable, 16e9, nil, 4e6, true, true},
-	} {
-		o := scriptedRun{calls: tt.calls, delays: []scriptedDelay{{late, tt.delay}}}.observed()
-		if tt.state == run.Runnable {
-			o.nodes[hostNode] = nodeMetrics{"host.busy_ns": rampDuring(late, 1)}
-			o.nodes["n1"]["sched.wait_ns"] = rampDuring(late, 0.2)
-		}
-		if tt.confined {
-			o.nodes["n1"]["sched.cpus"] = seriesEvery(3e9, 4, 4, 4, 4, 1, 1)
-		}
-		second := raisedDuring(tt.state, "n1", span{10e9, tt.until})
-		g := &slowdownCandidate{span: secs(8, 16), episodes: append(raisedDuring(run.InCodec, "n1", secs(8, 12)), second...)}
-		var got, want []cause
-		for _, w := range o.analyzePeriod(g, []span{secs(0, 7)}).secondaryCauses {
-			got = append(got, w.cause())
-		}
-		if tt.want {
-			want = []cause{second[0].cause}
-		}
-		wantSame(t, tt.name, got, want)
-	}
-}
-
-// describeWaitParts lists each wait's state with its ranking time and its reported time, in ms.
-func describeWaitParts(waits []stateWait) (text string) {
-	for _, w := range waits {
-		text += fmt.Sprintf("%s %.3g/%.3g; ", w.state, w.ns/1e6, w.reportedNS/1e6)
-	}
-	return text
-}
-
-func TestAddedLatencyGoesToRisenWaitsOrSaturatedResource(t *testing.T) {
-	type sketch = sketchedFinding
-	disk := waitAt("n1", fsyncMeter, 1e6)
-	// busyDisk has a wait of 1 ms that did not rise. Queueing multiplies it by 1/(1-utilization).
-	busyDisk := func(node string, utilization, now float64, more ...sketchedWait) sketch {
-		usual := []sketchedWait{{node, fsyncMeter, 1e6, utilization}}
-		return sketch{before: 2e6, now: now, usual: usual, waits: slices.Concat(usual, more)}
-	}
-	for _, tt := range []struct {
-		name               string
-		finding            sketch
-		waits              string
-		unexplained, total float64
-	}{
-		{"a wait rose", sketch{before: 1e6, now: 5e6, waits: disk}, "disk 1/1; ", 3e6, 4e6},
-		{"the mean did not rise", sketch{before: 1e6, now: 1e6, waits: disk}, "disk 0.25/0.25; ", 0, 25e4},
-		{"no baseline", sketch{now: 1e5, waits: disk}, "disk 0.1/0.1; ", 0, 1e5},
-		{"nothing was measured", sketch{before: 1e6, now: 5e6}, "", 4e6, 4e6},
-		{"a saturated disk", busyDisk("n1", 0.8, 10e6), "disk 4/0.8; ", 72e5, 8e6},
-		{"a nearly saturated disk", busyDisk("n1", 0.79, 10e6), "", 8e6, 8e6},
-		{"the disk explains only a quarter", busyDisk("n1", 0.875, 32e6), "", 30e6, 30e6},
-		{"all disks are saturated", busyDisk("", 0.8, 10e6), "", 8e6, 8e6},
-		{"a saturated disk without a slowdown", busyDisk("n1", 0.8, 2e6), "", 0, 0},
-		{"another wait rose", busyDisk("n1", 0.8, 10e6, waitAt("n1", linkMeter, 2e6)...), "network 2/2; ", 6e6, 8e6},
-	} {
-		waits, unexplained, total := tt.finding.build().divideAddedLatency()
-		wantSame(t, tt.name, describeWaitParts(waits), tt.waits)
-		wantSame(t, tt.name+": unexplained and total", []float64{unexplained, total}, []float64{tt.unexplained, tt.total})
-	}
-}
-
-func TestTopWaitExplainsByItsShareOrByDoublingLatency(t *testing.T) {
-	for _, tt := range []struct {
-		name   string
-		before float64
-		wait   stateWait
-		want   bool
-	}{
-		{"a large enough share", 8, stateWait{node: "n1", ns: minMeterShare}, true},
-		{"a small share", 8, stateWait{node: "n1", ns: 0.1, rawWait: 7}, false},
-		{"doubles the latency", 8, stateWait{node: "n1", rawWait: 8}, true},
-		{"no baseline", 0, stateWait{node: "n1", rawWait: 8}, false},
-		{"no request needs the node", 8, stateWait{node: "n2", rawWait: 8}, false},
-		{"a link's fixed delay", 8, stateWait{state: run.OnLink, node: "n1", rawWait: 8, utilization: 0.4}, false},
-		{"a link with a queue", 8, stateWait{state: run.OnLink, node: "n1", rawWait: 8, utilization: 0.5}, true},
-	} {
-		wantSame(t, tt.name, sketchedFinding{before: tt.before}.build().topWaitExplains([]stateWait{tt.wait}, 1), tt.want)
-	}
-}
-
-// The latency rose by 10 ms.
-func TestMainWaitsAreLargestWaitAndOtherLastingOnes(t *testing.T) {
-	diskAndLink := func(diskNode string, link float64) []sketchedWait {
-		return slices.Concat(waitAt(diskNode, fsyncMeter, 5e6), waitAt("n1", linkMeter, link))
-	}
-	link := raisedAllAlong(run.OnLink, "")
-	both := slices.Concat(link, raisedAllAlong(run.InDisk, "n1"))
-	for _, tt := range []struct {
-		name      string
-		waits     []sketchedWait
-		episodes  []waitEpisode
-		secondary []run.State
-		want      string
-	}{
-		{"the only wait is small", waitAt("n1", fsyncMeter, 1e6), nil, nil, ""},
-		{"a lasting second wait", diskAndLink("n1", 15e5), link, nil, "disk 5/5; network 1.5/1.5; "},
-		{"a small second wait", diskAndLink("n1", 14e5), link, nil, "disk 5/5; "},
-		{"a brief second wait", diskAndLink("n1", 15e5), nil, nil, "disk 5/5; "},
-		{"a lasting wait beats drift", diskAndLink("", 11e5), link, nil, "network 1.1/1.1; "},
-		{"a small wait does not beat drift", diskAndLink("", 1e6), link, nil, "disk 5/5; "},
-		{"a brief wait does not beat drift", diskAndLink("", 2e6), nil, nil, "disk 5/5; "},
-		{"a lasting wait on all nodes is no drift", diskAndLink("", 2e6), both, nil, "disk 5/5; network 2/2; "},
+		{"a negligible rise", disk(75e4), run.CulpritCPU, false, because("fsync latency 500µs → 750µs at most, on n1")},
+		{"no wait at all", waitAt("", fsyncMeter, 0), "", false, because("fsync latency 500µs → 0s at most, on n1")},
 		{
-			"more noise does not beat drift", // half of the disk's wait is subtracted from the CPU time
-			slices.Concat(waitAt("", fsyncMeter, 5e6), waitAt("", cpuMeter, 45e5)), raisedAllAlong(run.OnCPU, "n1"), nil,
-			"disk 5/5; on_cpu 2/2; ",
+			"another node is slower", slices.Concat(disk(1e5), waitAt("n2", fsyncMeter, 2e5)), "", false,
+			because("fsync latency 0s → 200µs at most, on n2"),
 		},
-		{
-			"secondary causes are added once, with their part of the whole period", diskAndLink("n1", 1e6), nil,
-			[]run.State{run.InDisk, run.OnLink, run.InGC},
-			"disk 5/5; network 1/1; gc 0/0; ",
-		},
+		{"a larger rise", slices.Concat(disk(76e4), waitAt("n2", fsyncMeter, 0)), "", false, nil},
+		{"saturated", []sketchedWait{{"n1", fsyncMeter, 5e5, saturatedUtilization}}, "", false, nil},
+		{"it is a suspect", disk(5e5), run.CulpritDisk, false, nil},
+		{"only sampled", disk(5e5), "", true, nil},
+		{"only a meter that can miss it", waitAt("n1", "time in file writes", 0), "", false, nil},
 	} {
-		f := sketchedFinding{before: 2e6, now: 12e6, waits: tt.waits, episodes: tt.episodes}.build()
-		for _, state := range tt.secondary {
-			f.secondaryCauses = append(f.secondaryCauses, stateWait{state: state, node: "n1", ns: 9e6, reportedNS: 9e6})
-		}
-		waits, _ := f.mainWaits()
-		wantSame(t, tt.name, describeWaitParts(waits), tt.want)
+		f := sketchedFinding{before: 1e6, now: 9e6, usual: disk(5e5), waits: tt.waits}.build()
+		f.now.nodes["n1"].readings[indexOfMeter(fsyncMeter)].sampled = tt.sampled
+		wantSame(t, tt.name, f.ruledOutCauses([]run.Suspect{{Culprit: tt.suspect}}), tt.want)
 	}
 }
 
-func TestFollowerIsSlowIfItsLastingWaitFarExceedsLatency(t *testing.T) {
-	for _, tt := range []struct {
-		name     string
-		node     string
-		meter    string
-		usual    float64
-		rise     float64
-		lasting  bool
-		confined string
-		want     bool
-	}{
-		{"3 ms in the disk", "n2", fsyncMeter, 0, 3e6, true, "", true},
-		{"a shorter wait", "n2", fsyncMeter, 0, 29e5, true, "", false},
-		{"a brief episode", "n2", fsyncMeter, 0, 3e6, false, "", false},
-		{"the leader", "n1", fsyncMeter, 0, 3e6, true, "", false},
-		{"twice the CPU time may be noise", "n2", cpuMeter, 4e6, 4e6, true, "", false},
-		{"a short run queue", "n2", runQueueMeter, 0, 1e6, true, "", false},
-		{"a short run queue on fewer CPUs", "n2", runQueueMeter, 0, 1e6, true, "n2", true},
-		{"slight throttling", "n2", quotaMeter, 0, 1e6, true, "", false},
-	} {
-		k := sketchedFinding{
-			before: 1e6, now: 1e6, confined: tt.confined,
-			usual: waitAt(tt.node, tt.meter, tt.usual), waits: waitAt(tt.node, tt.meter, tt.usual+tt.rise),
-		}
-		if tt.lasting {
-			k.episodes = raisedAllAlong(stateMeters[indexOfMeter(tt.meter)].state, tt.node)
-		}
-		wantSame(t, tt.name, k.build().slowFollowerWait() != nil, tt.want)
-	}
-}
-
-// The latency in the baseline is 1 ms.
-func TestSlowdownThatResemblesNoiseMustBeLongerAndStronger(t *testing.T) {
+// The store is slow and also returns errors. Package causes blames the errors unless the suspected disk has a share of
+// 30 %, or accounts for that much of all measured waiting.
+func TestSmallSuspectSurvivesStoreErrorsIfItsWaitLeadsClearly(t *testing.T) {
 	type sketch = sketchedFinding
-	disk := waitAt("n1", fsyncMeter, 2e6)
-	lock := waitAt("n1", lockMeter, 2e6)
-	lasting := raisedAllAlong(run.InDisk, "n1")
-	brief := func(node string) []waitEpisode { return raisedDuring(run.InDisk, node, secs(10, 11)) }
-	slowFollower := waitAt("n2", fsyncMeter, 9e6)
+	r := slowLeaderDisk(20, secs(10, 14))
+	r.failing = secs(10, 14)
+	r.failure = "internal error"
+	o := r.observedWithCauses(t)
+	disk := func(ns float64) []sketchedWait { return waitAt("n1", fsyncMeter, ns) }
+	fourWaits := slices.Concat(disk(15e5), waitAt("n1", linkMeter, 15e5), waitAt("n1", lockMeter, 22e5),
+		waitAt("n1", cpuMeter, 26e5))
 	for _, tt := range []struct {
 		name    string
 		finding sketch
-		want    bool
+		want    string
 	}{
-		{"no impact", sketch{now: 9e6, noImpact: true}, false},
-		{"a slow follower", sketch{noImpact: true, waits: slowFollower, episodes: raisedAllAlong(run.InDisk, "n2")}, true},
-		{"brief throttling", sketch{seconds: 1, now: 2e6, waits: waitAt("n1", quotaMeter, 1e6)}, true},
-		{"a brief outage", sketch{seconds: 1, now: 251e6, severe: true}, true},
-		{"nearly an outage", sketch{seconds: 1, now: 250e6, severe: true}, false},
-		{"high latency that is not severe", sketch{seconds: 1, now: 251e6}, false},
-		{"traced requests prove it", sketch{seconds: 2, now: 4e6, traced: run.OnLocks}, true},
-		{"a lock for 1.75 s", sketch{seconds: 1.75, now: 2e6, waits: lock}, true},
-		{"a lock for 1.5 s", sketch{seconds: 1.5, now: 2e6, waits: lock}, false},
-		{"a disk with a lasting episode", sketch{seconds: 2, now: 2e6, waits: disk, episodes: lasting}, true},
-		{"a disk without an episode", sketch{seconds: 2, now: 2e6, waits: disk}, false},
-		{"all disks for 2 s", sketch{seconds: 2, now: 2e6, waits: waitAt("", fsyncMeter, 2e6), episodes: lasting}, false},
-		{"five times the latency", sketch{now: 5e6}, false},
-		{"six times the latency", sketch{now: 6e6}, true},
-		{"six times the latency for 2.5 s", sketch{seconds: 2.5, now: 6e6}, false},
-		{"a disk doubles the latency", sketch{now: 2e6, waits: disk}, false},
-		{"the disk's wait doubled", sketch{now: 3e6, usual: waitAt("n1", fsyncMeter, 1e6), waits: disk}, true},
-		{"the disk's wait rose less", sketch{now: 3e6, usual: waitAt("n1", fsyncMeter, 12e5), waits: disk}, false},
-		{"a brief episode of the same disk", sketch{now: 2e6, waits: disk, episodes: brief("n1")}, true},
-		{"a brief episode of another disk", sketch{now: 2e6, waits: disk, episodes: brief("n2")}, false},
+		{"the only wait has 15 % of the latency", sketch{before: 1e6, waits: disk(12e5)}, run.CulpritDisk},
+		{"the only wait has less", sketch{before: 1e6, waits: disk(11e5)}, run.CulpritRefused},
+		{"four similar waits", sketch{before: 1e6, waits: fourWaits}, run.CulpritRefused},
+		{"requests were traced", sketch{before: 1e6, waits: disk(4e6), traced: run.InDisk}, run.CulpritRefused},
+		{"without a baseline the store is not slow", sketch{waits: disk(4e6)}, run.CulpritRefused},
 	} {
-		tt.finding.before = 1e6
-		wantSame(t, tt.name, tt.finding.build().isReportable(), tt.want)
-	}
-}
-
-func TestLaterBaselineIsChosenOnlyIfClearlyFasterOrEarlierIsShort(t *testing.T) {
-	for _, tt := range []struct {
-		name           string
-		earlier, later span
-		laterLatency   int64 // the earlier baseline's is 20 ms
-		wantLater      bool
-	}{
-		{"15 % faster", secs(0, 7), secs(13, 20), 17e6, false},
-		{"20 % faster", secs(0, 7), secs(13, 15), 16e6, true},
-		{"faster but short", secs(0, 7), secs(13, 14.5), 16e6, false},
-		{"the earlier lasts 2 s", secs(5, 7), secs(13, 20), 20e6, false},
-		{"the earlier is shorter", secs(5.5, 7), secs(13, 20), 20e6, true},
-		{"the earlier is unusable", secs(6.75, 7), secs(13, 14), 20e6, true},
-	} {
-		o := scriptedRun{delays: []scriptedDelay{{secs(0, 12), 19e6}, {secs(12, 20), tt.laterLatency - 1e6}}}.observed()
-		baselines := []span{tt.earlier, tt.later}
-		wantSame(t, tt.name, o.fasterBaseline(baselines, secs(8, 12)), baselines[btoi(tt.wantLater)])
-	}
-}
-
-func TestNearestBaselineWeighsLengthAgainstDistance(t *testing.T) {
-	for _, tt := range []struct {
-		name      string
-		baselines []span
-		want      span
-	}{
-		{"the last 10 s before", []span{secs(0, 30)}, secs(20, 30)},
-		{"the first 10 s after", []span{secs(40, 70)}, secs(40, 50)},
-		{"the nearer of two long ones", []span{secs(0, 10), secs(41, 46), secs(60, 70)}, secs(41, 46)},
-		{"a long one beats a nearer short one", []span{secs(10, 20), secs(28, 29)}, secs(10, 20)},
-		{"a tie goes to the earlier", []span{secs(25, 29), secs(41, 45)}, secs(25, 29)},
-		{"half a second suffices", []span{secs(29, 29.5)}, secs(29, 29.5)},
-		{"less does not", []span{secs(29, 29.25)}, span{}},
-	} {
-		wantSame(t, tt.name, nearestBaseline(tt.baselines, secs(30, 40)), tt.want)
+		tt.finding.now = 9e6
+		got := o.withStoreCauses(tt.finding.build(), []run.Suspect{{Culprit: run.CulpritDisk, Share: new(0.1)}})
+		wantSame(t, tt.name, got[0].Culprit, tt.want)
 	}
 }

@@ -105,7 +105,8 @@ func TestStepReadsItsDataAndOneSampleBeyondLookahead(t *testing.T) {
 }
 
 func TestStepSeesOnlyStallsThatAreNotYetDiagnosed(t *testing.T) {
-	s := &steppedDiagnosis{Recent: NewRecent(), opt: Options{BlackBox: true}, diagnosedUntil: 10e9, wholeRun: &Observed{}}
+	s := &steppedDiagnosis{Recent: NewRecent(), diagnosedUntil: 10e9, wholeRun: &Observed{}}
+	s.opt.BlackBox = true
 	s.observed.end = 20e9
 	wantSame(t, "stalls are unknown", s.stepObservations().stalls == nil, true)
 	down := func(from, to float64) run.StoodData { return stallOf(run.NodeDown, secs(from, to)) }
@@ -181,7 +182,10 @@ func TestSteppedDiagnosisReportsSlowdownInRealTime(t *testing.T) {
 	r.failing = secs(30, 40)
 	r.failure = "quota exceeded"
 	unused := run.Sample{T: 50e9, Node: "n1", Source: run.CgroupSource, Values: map[string]float64{"memory_bytes": 1}}
-	files := fstest.MapFS{run.TelemetryFile: asJSONLines(t, append(r.samples(), unused)...)}
+	files := fstest.MapFS{
+		run.TelemetryFile: asJSONLines(t, append(r.samples(), unused)...),
+		run.StacksFile:    asJSONLines(t, gcStackSamples(secs(0, 2), 0)...),
+	}
 	d := diagnoseLongRun(files, tableWithOps(t, r.ops()...), secs(0, 50), Options{BlackBox: true})
 	if len(d.Slow) != 1 {
 		t.Fatalf("%d slowdowns, want 1: %s", len(d.Slow), d.Text)
@@ -201,4 +205,23 @@ func TestSteppedDiagnosisWithoutTelemetryCoversLoadToItsEnd(t *testing.T) {
 	// The first step ends after 20 s, and leaves its last 5 s to the second.
 	wantSame(t, "last step", span{d.Bottleneck.Start, d.Bottleneck.End}, secs(115, 130))
 	wantSame(t, "name of the requests", d.Accounts[0].Of, "requests")
+}
+
+// By the time of the second slowdown, the buffer has shifted the baseline to the time of the first.
+func TestSteppedDiagnosisComparesLoadWithBaselineInRealTime(t *testing.T) {
+	hot := []span{secs(8, 30), secs(42, 50)}
+	r := scriptedRun{seconds: 50, hotKey: hot, delays: []scriptedDelay{{hot[0], 8e6}, {hot[1], 8e6}}}
+	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 50), Options{})
+	wantSame(t, "suspects", len(d.Suspects), 2)
+	for _, s := range d.Suspects {
+		if s.Culprit != run.CulpritHotKey || s.Signals[0].Before > 0.01 {
+			t.Errorf("%s: %q, want a key that was not hot in the baseline", s.Culprit, s.Evidence)
+		}
+	}
+}
+
+func TestSteppedDiagnosisIsNotCheckedIfClientFailed(t *testing.T) {
+	r := scriptedRun{seconds: 30, failing: secs(8, 12), failure: string(history.ClientExited)}
+	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 30), Options{})
+	wantSame(t, "answer", d.Answer, run.NotChecked)
 }

@@ -59,7 +59,8 @@ func TestSortByDueIsStable(t *testing.T) {
 }
 
 func TestMedianLatencyNeedsTwentyOperationsOfItsClass(t *testing.T) {
-	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 10, 0, 9), opsTaking(history.Put, 10, 0, 7))
+	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 10, 0, 9),
+		opsTaking(history.Put, 10, 0, 7))
 	wantSame(t, "medians", o.medianLatencies(span{0, 99}), [2]float64{math.NaN(), 9})
 }
 

@@ -99,7 +99,8 @@ func TestCPUCostExceedsLimitIfSaturatedOrQueued(t *testing.T) {
 		{"waits a little less", usageValues{"sched.wait_ns": 0.49, "sched.run_ns": 0.1}, 0, false},
 		{
 			"waits behind its own threads",
-			withTracepoints(usageValues{"kernel.runnable_ns": 1, "kernel.behind_own_ns": 1, "sched.wait_ns": 2}), 0, false,
+			withTracepoints(usageValues{"kernel.runnable_ns": 1, "kernel.behind_own_ns": 1, "sched.wait_ns": 2}),
+			0, false,
 		},
 	})
 }
@@ -130,7 +131,8 @@ func TestCPUCompetitorsAreTopThreeWithTenthOfWait(t *testing.T) {
 	u.Neighbours = map[string]time.Duration{"a": 100 * ms, "b": 99 * ms}
 	wantSame(t, "two tasks", u.formatCPUCompetitors(1), "a (10 % of the wait)")
 	u.Neighbours = map[string]time.Duration{"a": 200 * ms, "b": 200 * ms, "c": 200 * ms, "d": 400 * ms}
-	wantSame(t, "four tasks", u.formatCPUCompetitors(1), "d (40 % of the wait), a (20 % of the wait), b (20 % of the wait)")
+	wantSame(t, "four tasks", u.formatCPUCompetitors(1),
+		"d (40 % of the wait), a (20 % of the wait), b (20 % of the wait)")
 }
 
 // blockedInFsync returns the values of a process that sleeps in count fsyncs per ns for a share of its time.
@@ -294,7 +296,10 @@ func TestNetworkCostDescribesSlowLinksOrSlowestFastLink(t *testing.T) {
 		{"an uncertain RTT", []Path{pathWithRTT("a", 1e5, 3e5)}, cost("a", 1e5, false, fastRTT+" to 300µs")},
 		{"a send queue", []Path{queued}, cost("a", 11e5, false, fastRTT+", and data wait 1ms in the send queue")},
 		{"RTT at the limit", []Path{pathWithRTT("a", 2e6, 2e6)}, cost("a", 2e6*1.1, true, "RTT to a is 2ms")},
-		{"loss at the limit", lossy(5, 1000), cost("a", 11e5*0.95, true, fastRTT+", and 0.5 % of the segments are lost")},
+		{
+			"loss at the limit", lossy(5, 1000),
+			cost("a", 11e5*0.95, true, fastRTT+", and 0.5 % of the segments are lost"),
+		},
 		{"a small share is lost", lossy(5, 2000), cost("a", 1e5, false, fastRTT)},
 		{"few segments are lost", lossy(4, 100), cost("a", 1e5, false, fastRTT)},
 		{
@@ -320,6 +325,7 @@ func TestRTTIsAmbiguousIfOnlyUpperBoundToRemotePeerIsLong(t *testing.T) {
 	u := usageOverSecond(nil)
 	u.Paths = []Path{local, pathWithRTT("slow", 2e6, 4e6), pathWithRTT("fast", 1e5, 39e5), pathWithRTT("x", 1e5, 4e6)}
 	wantSame(t, "notes", u.ambiguousRTTNotes(), []string{
-		"RTT from p to x: the peer acknowledges after 4ms, which may be the network or its own delay. Compare with ping",
+		"RTT from p to x: the peer acknowledges after 4ms, which may be the network or its own delay. " +
+			"Compare with ping",
 	})
 }

@@ -229,7 +229,8 @@ func TestInspectionReportsItsMethodAndCPUSteal(t *testing.T) {
 		in.Requests = tt.requests
 		d := mustDiagnoseInspection(t, in)
 		wantSame(t, tt.name+": method", d.Method, tt.method)
-		wantSame(t, tt.name+": steal", strings.Contains(strings.Join(d.Missing, ""), "CPU steal took"), tt.mentionsSteal)
+		notes := strings.Join(d.Missing, "\n")
+		wantSame(t, tt.name+": steal", strings.Contains(notes, "CPU steal took"), tt.mentionsSteal)
 		wantSame(t, tt.name+": call graph", d.Graph != nil, tt.requests != nil)
 		wantSame(t, tt.name+": measured parts", d.Accounts[0].Source == run.FromSockets, tt.requests != nil)
 	}

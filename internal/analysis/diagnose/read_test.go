@@ -125,7 +125,9 @@ func TestOnlyDownTimeIsLimitedToMembership(t *testing.T) {
 	}{
 		{
 			"down before and after its start",
-			[]run.Event{started, stallEvent("n1", run.NodeDown, span{0, 10}), stallEvent("n1", run.NodeDown, span{5, 20})},
+			[]run.Event{
+				started, stallEvent("n1", run.NodeDown, span{0, 10}), stallEvent("n1", run.NodeDown, span{5, 20}),
+			},
 			stalls{"n1": {stallOf(run.NodeDown, span{10, 20})}},
 		},
 		{

@@ -79,17 +79,18 @@ func TestRequestWaitsForTimedCallUnlessCallsAreRare(t *testing.T) {
 }
 
 func TestRecordedStallDelaysRequestByHalfItsLength(t *testing.T) {
+	type stalls = map[string][]run.StoodData
 	half := stallOf(run.NodeDown, secs(0.5, 2.5))
 	whole := stallOf(run.NodeDown, secs(0, 1))
 	for _, tt := range []struct {
 		name   string
-		stalls map[string][]run.StoodData
+		stalls stalls
 		want   meterReading
 	}{
 		{"stalls were not recorded", nil, meterReading{}},
-		{"another kind", map[string][]run.StoodData{"n1": {stallOf(run.NodeFrozen, secs(0, 1))}}, timeShareReading(0, 0)},
-		{"half of the requests meet a stall of 2 s", map[string][]run.StoodData{"n1": {half}}, timeShareReading(0.5, 5e8)},
-		{"stalls overlap", map[string][]run.StoodData{"n1": {half, whole}}, timeShareReading(1, 1e9)},
+		{"another kind", stalls{"n1": {stallOf(run.NodeFrozen, secs(0, 1))}}, timeShareReading(0, 0)},
+		{"half of the requests meet a stall of 2 s", stalls{"n1": {half}}, timeShareReading(0.5, 5e8)},
+		{"stalls overlap", stalls{"n1": {half, whole}}, timeShareReading(1, 1e9)},
 	} {
 		w := steadySecond(nil)
 		w.observed.stalls = tt.stalls

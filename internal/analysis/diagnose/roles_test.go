@@ -16,21 +16,22 @@ func TestLeaderComesFromRoleMetricThenEventsThenTraffic(t *testing.T) {
 	type nodes = map[string]nodeMetrics
 	all := nodes{"n1": role(0), "n2": role(2), "n3": traffic(9, 1)}
 	events := []run.Event{{T: 0, Node: "n2"}, {T: 5, Node: "n1"}, {T: 6, Node: "n2"}}
-	unsent := nodeMetrics{"tcp.peer_received_bytes": seriesEvery(20, 5, 0)}
-	unsent["tcp.peer_received_bytes"].times[1] = 4e9 // too long a gap to interpolate
+	noRoles := nodes{"n1": {}, "n3": all["n3"]}
+	onlySent := nodes{"n1": {}, "n2": {"tcp.peer_sent_bytes": seriesEvery(10, 0, 9)}}
+	proxy := map[string]string{"n3": "proxy"}
 	for _, tt := range []struct {
 		name string
 		o    Observed
 		want string
 	}{
 		{"the role metric", Observed{nodes: all, leaderEvents: events}, "n2"},
-		{"the last event up to the middle", Observed{nodes: nodes{"n1": {}, "n3": all["n3"]}, leaderEvents: events}, "n1"},
+		{"the last event up to the middle", Observed{nodes: noRoles, leaderEvents: events}, "n1"},
 		{"a black box has only traffic", Observed{nodes: all, leaderEvents: events, blackbox: true}, "n3"},
 		{"the largest net sender", Observed{nodes: nodes{"n1": traffic(9, 1), "n2": traffic(20, 18)}}, "n1"},
 		{"no net sender", Observed{nodes: nodes{"n1": traffic(5, 5), "n2": traffic(1, 9)}}, ""},
 		{"a single node", Observed{nodes: nodes{"n1": traffic(9, 1)}}, ""},
-		{"no usable traffic", Observed{nodes: nodes{"n1": unsent, "n2": {"tcp.peer_sent_bytes": seriesEvery(10, 0, 9)}}}, ""},
-		{"a proxy never leads", Observed{nodes: all, blackbox: true, nonReplicaGroups: map[string]string{"n3": "lb"}}, ""},
+		{"received bytes are unknown", Observed{nodes: onlySent}, ""},
+		{"a proxy never leads", Observed{nodes: all, blackbox: true, nonReplicaGroups: proxy}, ""},
 	} {
 		wantSame(t, tt.name, tt.o.leaderIn(span{0, 10}), tt.want)
 	}

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"slices"
 	"testing"
@@ -74,6 +75,9 @@ type scriptedRun struct {
 	calls   []scriptedCalls
 	failing span   // the writes that are due in this span fail
 	failure string // the error of those writes
+	spared  int64  // number of writes that succeed after each one that fails
+	queued  int64  // the part of each latency that is spent waiting for a free client, in ns
+	hotKey  []span // the writes that are due in these spans all have the same key
 }
 
 // A scriptedDelay adds ns to the latency of the writes that are due in its span.
@@ -130,14 +134,18 @@ func (s span) includes(at int64) bool { return s.from <= at && at < s.to }
 
 func (r scriptedRun) ops() (ops []history.Op) {
 	for at := int64(0); at < r.end(); at += 20e6 {
-		op := history.Op{ID: at/20e6 + 1, Kind: history.Put, Outcome: history.OK, Due: at, Call: at}
+		op := history.Op{ID: at/20e6 + 1, Kind: history.Put, Outcome: history.OK, Due: at, Call: at + r.queued}
 		op.Return = at + max(r.latency, 1e6)
 		for _, d := range r.delays {
 			if d.includes(at) {
 				op.Return += d.ns
 			}
 		}
-		if r.failing.includes(at) {
+		op.Key = fmt.Sprint("k", op.ID)
+		if slices.ContainsFunc(r.hotKey, func(s span) bool { return s.includes(at) }) {
+			op.Key = "hot"
+		}
+		if r.failing.includes(at) && (op.ID-1)%(r.spared+1) == 0 {
 			op.Outcome = history.Fail
 			op.Error = r.failure
 		}

@@ -55,6 +55,7 @@ func TestTimedRequestsReplaceOnlySummariesWithFewErrors(t *testing.T) {
 	if err := rec.End(); err != nil {
 		t.Fatal(err)
 	}
+	files := fstest.MapFS{run.SpoolFile: {Data: spool.Bytes()}}
 	for _, tt := range []struct {
 		name      string
 		kind      history.Kind
@@ -69,7 +70,7 @@ func TestTimedRequestsReplaceOnlySummariesWithFewErrors(t *testing.T) {
 	} {
 		ops := slices.Repeat([]history.Op{{Kind: tt.kind, Outcome: history.OK}}, tt.summaries)
 		ops[0].Outcome = history.Fail
-		timed := readTimedRoundTrips(fstest.MapFS{run.SpoolFile: {Data: spool.Bytes()}}, tableWithOps(t, ops...), tt.load)
+		timed := readTimedRoundTrips(files, tableWithOps(t, ops...), tt.load)
 		measured := 0
 		if timed != nil {
 			for op := range timed.All() {

@@ -7,11 +7,11 @@ import (
 	"brownout/internal/run"
 )
 
-func TestTimelineIncludesTimeFromStackSamples(t *testing.T) {
+func TestTimelineIncludesStackSamplesAndIgnoresFaultEvents(t *testing.T) {
 	accounts, err := Timeline(fstest.MapFS{
 		run.TelemetryFile: asJSONLines(t, scriptedRun{seconds: 4}.samples()...),
 		run.StacksFile:    asJSONLines(t, gcStackSamples(secs(0, 4), 0.5)...),
-		run.EventsFile:    asJSONLines(t, loadEndedAt(4e9)),
+		run.EventsFile:    asJSONLines(t, run.Event{Type: "fault.that.cannot.be.read"}, loadEndedAt(4e9)),
 	}, 2)
 	if err != nil {
 		t.Fatal(err)
