@@ -181,9 +181,11 @@ func TestSteppedDiagnosisReportsSlowdownInRealTime(t *testing.T) {
 	r := slowLeaderDisk(50, secs(24, 44))
 	r.failing = secs(30, 40)
 	r.failure = "quota exceeded"
-	unused := run.Sample{T: 50e9, Node: "n1", Source: run.CgroupSource, Values: map[string]float64{"memory_bytes": 1}}
+	// The last sample was taken long after the load, and has a metric that a diagnosis does not use.
+	values := map[string]float64{"cpu_ns": 1, "memory_bytes": 1}
+	late := run.Sample{T: 90e9, Node: "n1", Source: run.CgroupSource, Values: values}
 	files := fstest.MapFS{
-		run.TelemetryFile: asJSONLines(t, append(r.samples(), unused)...),
+		run.TelemetryFile: asJSONLines(t, append(r.samples(), late)...),
 		run.StacksFile:    asJSONLines(t, gcStackSamples(secs(0, 2), 0)...),
 	}
 	d := diagnoseLongRun(files, tableWithOps(t, r.ops()...), secs(0, 50), Options{BlackBox: true})
@@ -209,7 +211,7 @@ func TestSteppedDiagnosisWithoutTelemetryCoversLoadToItsEnd(t *testing.T) {
 
 // By the time of the second slowdown, the buffer has shifted the baseline to the time of the first.
 func TestSteppedDiagnosisComparesLoadWithBaselineInRealTime(t *testing.T) {
-	hot := []span{secs(8, 30), secs(42, 50)}
+	hot := []span{secs(8, 30), secs(37, 50)}
 	r := scriptedRun{seconds: 50, hotKey: hot, delays: []scriptedDelay{{hot[0], 8e6}, {hot[1], 8e6}}}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 50), Options{})
 	wantSame(t, "suspects", len(d.Suspects), 2)
