@@ -9,12 +9,10 @@ import (
 
 // Names of the meters that a [sketchedFinding] uses.
 const (
-	fsyncMeter    = "fsync latency"
-	lockMeter     = "state lock wait and hold time per batch"
-	cpuMeter      = "CPU time per request"
-	linkMeter     = "round-trip time to its peers"
-	quotaMeter    = "CPU throttled"
-	runQueueMeter = "run-queue wait behind other processes"
+	fsyncMeter = "fsync latency"
+	lockMeter  = "state lock wait and hold time per batch"
+	cpuMeter   = "CPU time per request"
+	linkMeter  = "round-trip time to its peers"
 )
 
 // A sketchedWait is the reading of one meter at one node, or at every node if node is empty.
