@@ -206,12 +206,17 @@ var hostStates = []run.State{run.Runnable, run.InDisk, run.OnCPU}
 // there is none.
 func (a *timeAccount) cpuLimitedNode(base *timeAccount) (node string) {
 	maxCPUs := 0.0
+	if base != nil {
+		for _, n := range base.nodes {
+			maxCPUs = max(maxCPUs, n.allowedCPUs)
+		}
+	}
+	baselineMax := maxCPUs
 	minCPUs := 0.0
 	for _, name := range a.nodeNames {
 		cpus := a.nodes[name].allowedCPUs
 		if base != nil && base.nodes[name] != nil {
-			maxCPUs = max(maxCPUs, base.nodes[name].allowedCPUs)
-			cpus += maxCPUs - base.nodes[name].allowedCPUs
+			cpus += baselineMax - base.nodes[name].allowedCPUs // discount a limit that the baseline already had
 		}
 		maxCPUs = max(maxCPUs, cpus)
 		if a.nodes[name].allowedCPUs > 0 && (node == "" || cpus < minCPUs) {

@@ -378,6 +378,7 @@ func TestCPULimitedNodeHasFewerCPUsThanOthersOrThanBefore(t *testing.T) {
 		{"a smaller difference", []float64{1, 0.75, 1}, nil, ""},
 		{"all nodes have fewer than before", []float64{2, 2, 2}, before(4, 4, 4), "n1"},
 		{"a node always had fewer", []float64{4, 2, 4}, before(4, 2, 4), ""},
+		{"the first node always had fewer", []float64{2, 4, 4}, before(2, 4, 4), ""},
 		{"the baseline lacks the nodes", []float64{4, 1, 4}, &timeAccount{}, "n2"},
 	} {
 		a := allowCPUs(clusterAccount(1, nil), tt.cpus...)
