@@ -62,11 +62,11 @@ func TestRangeReadOfUnsortedFileIsChecked(t *testing.T) {
 
 func TestErrorInHistoryFileNamesLineDespiteRangeReads(t *testing.T) {
 	put := opLine(1, "put", `"value":"v1"`)
-	file := put + failedRangeLine(2) + failedRangeLine(3) + failedRangeLine(4) + put + failedRangeLine(6)
+	file := put + failedRangeLine(2) + put + failedRangeLine(4) + failedRangeLine(5)
 	for _, model := range []historyformat.Model{historyformat.KV, historyformat.Watch} {
 		_, err := History(t.Context(), strings.NewReader(file), historyformat.Options{Model: model}, Options{})
-		if err == nil || !strings.HasPrefix(err.Error(), "line 5: operation 1: ") {
-			t.Errorf("model %s: error %v, want one for operation 1 in line 5", model, err)
+		if err == nil || !strings.HasPrefix(err.Error(), "line 3: operation 1: ") {
+			t.Errorf("model %s: error %v, want one for operation 1 in line 3", model, err)
 		}
 	}
 }
