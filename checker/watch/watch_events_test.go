@@ -118,7 +118,8 @@ func TestFirstAnomalyOfAWatchIsExplainedWithItsSteps(t *testing.T) {
 			[]string{twoEvents, "client 0 received progress 2"},
 		},
 		{
-			"compaction removes only delivered events", threeWrites + "poll k1:v1@2 k2:v2@3; compact =4; poll compacted:4",
+			"compaction removes only delivered events",
+			threeWrites + "poll k1:v1@2 k2:v2@3; compact =4; poll compacted:4",
 			"false compaction", "was cancelled by a compaction at revision 4, but it needed only revisions from 4 on",
 			[]string{twoEvents, "client 0 received compacted at revision 4"},
 		},
@@ -177,7 +178,8 @@ func TestWatchFindingCountsOnlyEventsOfTheHistorysOwnKeys(t *testing.T) {
 		{
 			"key is not named like those of the workload", "put key v1 =1; watch 1; poll key:v1@1",
 			checker.OK, 1,
-			"1 events in order and complete (1 watches); no marker was written after the load, so a stall may be unseen",
+			"1 events in order and complete (1 watches); " +
+				"no marker was written after the load, so a stall may be unseen",
 		},
 		{
 			"watch receives nothing", marked + "watch 1; poll",
