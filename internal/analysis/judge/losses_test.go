@@ -21,3 +21,13 @@ func TestLostWritesAreGroupedByNode(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestOnlyAcknowledgedWritesCountAsLost(t *testing.T) {
+	rec := recordEndingAt(s,
+		history.Op{ID: 1, Kind: history.Put, Node: "n1", Outcome: history.OK, Return: 30},
+		history.Op{ID: 2, Kind: history.Put, Node: "n1", Outcome: history.OK, Return: 20},
+		history.Op{ID: 3, Kind: history.Put, Node: "n2", Outcome: history.Unknown, Return: 40},
+	)
+	checkSameValue(t, "losses", rec.lossesByNode([]run.LostWrite{{Op: 1}, {Op: 2}, {Op: 3}}),
+		[]run.Loss{{Node: "n1", Writes: 2, First: 20, Last: 30}})
+}

@@ -33,7 +33,11 @@ func TestFailureIsInconclusiveIfHostSecurityPolicyMayHaveCausedIt(t *testing.T) 
 		{"the node tolerated a denial at its start", []runEdit{down, denied(-s, node)}, run.NotRecovered},
 		{"a node stays down, and the load tool was denied", []runEdit{down, denied(6*s, tool)}, run.NotRecovered},
 		{"a denied check fails", []runEdit{withCheckExitCode(1), check, denied(13*s, tool)}, run.HostPolicy},
-		{"a check fails, and the load tool was denied", []runEdit{withCheckExitCode(1), check, denied(s, tool)}, run.CheckFailed},
+		{
+			"a check fails, and the load tool was denied",
+			[]runEdit{withCheckExitCode(1), check, denied(s, tool)},
+			run.CheckFailed,
+		},
 		{"slow without errors", []runEdit{withExpectation("p99(put) during f1 < 10ms"), denied(6*s, node)}, run.Missed},
 		{"errors, and a node was denied", []runEdit{refusals, denied(6*s, node)}, run.HostPolicy},
 		{"errors, and the load tool was denied", []runEdit{refusals, denied(6*s, tool)}, run.Missed},
@@ -58,5 +62,50 @@ func TestFailureIsInconclusiveIfHostSecurityPolicyMayHaveCausedIt(t *testing.T) 
 				t.Errorf("a check still fails: %+v", res.Checks)
 			}
 		})
+	}
+}
+
+func TestDenialExplainsOnlyFailuresThatItCouldHaveCaused(t *testing.T) {
+	failed := func(reason run.Reason) run.Result { return run.Result{Verdict: run.Fail, Reason: reason} }
+	missed := run.Result{Verdict: run.Fail, Reason: run.Missed, ClientErrors: []run.ClientError{{Count: 1}}}
+	loadStart := []run.Event{{T: 0, Type: run.LoadStarted}}
+	// A node is denied an access at the time at. The load ends at 10 s.
+	for _, tt := range []struct {
+		name   string
+		res    run.Result
+		events []run.Event
+		at     int64
+		want   bool
+	}{
+		{"the setup fails", failed(run.SetupFailed), nil, -s, true},
+		{"a check fails as the load ends", failed(run.CheckFailed), loadStart, 10 * s, true},
+		{
+			"a check finds a violation",
+			run.Result{Verdict: run.Violation, Reason: run.CheckFailed},
+			loadStart,
+			11 * s, false,
+		},
+		{"the node never starts", failed(run.NeverReady), nil, -s, true},
+		{"a hang after a denial at the start of the load", failed(run.Hang), loadStart, 0, true},
+		{"errors after a denial at the start of the load", missed, loadStart, 0, true},
+		{"a lost write", run.Result{Verdict: run.Violation, Reason: run.WriteLost}, loadStart, s, false},
+	} {
+		rec := recordEndingAt(10 * s)
+		rec.events = append(rec.events, tt.events...)
+		denial := run.Event{T: tt.at, Type: run.PolicyDenied, Data: run.Pack(run.DenialData{Nodes: true})}
+		checkSameValue(t, tt.name, (&judgement{rec: rec, res: &tt.res}).mayExplainVerdict(denial), tt.want)
+	}
+}
+
+func TestDenialMakesOnlyHangUnknown(t *testing.T) {
+	denial := run.Event{T: s, Type: run.PolicyDenied, Text: "denied", Data: run.Pack(run.DenialData{Nodes: true})}
+	for verdict, want := range map[string]run.Progress{
+		progressHang:    {Verdict: verdictUnknown, Why: "no writes; but denied"},
+		progressStalled: {Verdict: progressStalled, Why: "no writes"},
+	} {
+		res := &run.Result{Verdict: run.Fail, Reason: run.NodeEnded}
+		res.Progress = run.Progress{Verdict: verdict, Why: "no writes"}
+		(&judgement{rec: &record{events: []run.Event{denial}}, res: res}).excuseHostPolicy()
+		checkSameValue(t, verdict, res.Progress, want)
 	}
 }

@@ -94,3 +94,71 @@ func TestFaultsBeforeViolationExcludesLaterFaults(t *testing.T) {
 		t.Errorf("before a violation at 6: %+v", got)
 	}
 }
+
+func TestFaultsBeforeViolationUsesEarliestKnownTimeOfAnyCheck(t *testing.T) {
+	faults := []run.Fault{{ID: "f1", Start: 2}, {ID: "f2", Start: 6}, {ID: "f3", Start: 9}}
+	res := &run.Result{
+		Faults:      faults,
+		Consistency: run.Consistency{Violations: []run.Conflict{{}}},
+		Checks:      []run.Check{{Violations: []run.Conflict{{}, {At: 6}}}},
+	}
+	checkSameValue(t, "faults", faultsBeforeViolation(res), faults[:2])
+}
+
+func TestStrictPowerLossCaveatAppliesOnlyToBrokenGuarantee(t *testing.T) {
+	breach := run.Breach{Verdict: "not_promised", Text: "the store does not guarantee this"}
+	faults := []run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": 2.0}}}
+	checkSameValue(t, "breach", withStrictPowerLossCaveat(breach, faults), breach)
+}
+
+func TestPowerLossModelIsDescribedOverAllPowerLosses(t *testing.T) {
+	const (
+		gap     = "a POSIX compliance gap, not data loss on common file systems"
+		common  = "the power loss discarded only what common file systems can lose (names: ordered)"
+		mayStay = "only names: synced reverts a: " + gap + "; the default model loses other unsynced changes, " +
+			"so rerun with names: ordered to see whether the finding remains"
+	)
+	loss := func(names string, measured map[string]any) run.Fault {
+		requested := map[string]any{"names": names}
+		return run.Fault{Kind: "power.loss", Provider: "fuse", Requested: requested, Measured: measured}
+	}
+	reverted := func(name string) run.Fault {
+		return loss("synced", map[string]any{"strict_only_n": 1.0, "strict_only": name})
+	}
+	lostFile := func(name string) run.Fault {
+		return loss("ordered", map[string]any{"strict_only_n": 0.0, "default_lost_n": 1.0, "unsynced_files": name})
+	}
+	harmless := loss("ordered", map[string]any{"strict_only_n": 0.0})
+	onExt4 := harmless
+	onExt4.Provider = "ext4"
+	for _, tt := range []struct {
+		name   string
+		faults []run.Fault
+		want   string
+	}{
+		{
+			"the first reverted name, and an unrelated fault",
+			[]run.Fault{reverted("a"), reverted("b"), {Kind: "net.delay", Provider: "netem"}},
+			"this requires names: synced, which reverted a; the default model loses nothing here: " + gap,
+		},
+		{"another power loss was not measured", []run.Fault{reverted("a"), loss("ordered", nil)}, mayStay},
+		{"ext4 does not report its losses", []run.Fault{onExt4}, common},
+		{
+			"the first lost file",
+			[]run.Fault{harmless, lostFile("a"), lostFile("b"), loss("ordered", nil)},
+			common + "; unsynced data was lost in a",
+		},
+		{
+			"only the first power loss was strict",
+			[]run.Fault{loss("synced", map[string]any{"strict_only_n": 0.0}), harmless},
+			"this does not require names: synced: the default model loses the same data, as common file systems can",
+		},
+		{
+			"only the first power loss was strict, and it was not measured",
+			[]run.Fault{loss("synced", nil), harmless},
+			"this may require names: synced: rerun with names: ordered, and if that passes, this is " + gap,
+		},
+	} {
+		checkSameValue(t, tt.name, describePowerLossModel(tt.faults), tt.want)
+	}
+}

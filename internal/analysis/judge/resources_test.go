@@ -32,3 +32,29 @@ func TestUnverifiedResourceLimitMakesRunInconclusive(t *testing.T) {
 		}
 	}
 }
+
+func TestEachResourceKeepsItsLastMeasurement(t *testing.T) {
+	measured := func(kind, node string, bit run.Bit) run.Event {
+		return run.Event{Type: run.ResourceMeasured, Kind: kind, Nodes: []string{node}, Bit: bit, Text: "details"}
+	}
+	rec := &record{events: []run.Event{
+		measured("cpu", "n1", run.BitNo), measured("cpu", "n2", ""), measured("memory", "n1", run.BitNo),
+		measured("cpu", "n1", run.BitYes),
+	}}
+	checkSameValue(t, "resources", rec.resourceResults(), []run.Resource{
+		{Name: "cpu", Nodes: []string{"n1"}, Verified: run.BitYes, Why: "details"},
+		{Name: "cpu", Nodes: []string{"n2"}, Verified: run.BitUnmeasured, Why: "details"},
+		{Name: "memory", Nodes: []string{"n1"}, Verified: run.BitNo, Why: "details"},
+	})
+	checkSameValue(t, "finding", rec.findUnverifiedResource(),
+		finding{run.ResourceNotSeen, "resource cpu of n2 was not verified: details"})
+}
+
+func TestLinkDelaysMustBeMeasured(t *testing.T) {
+	rec := &record{}
+	rec.plan.Network.Topology = &plan.Topology{}
+	checkSameValue(t, "a topology without delays", rec.findUnverifiedResource(), finding{})
+	rec.plan.Network.Topology.Delays = []plan.LinkDelay{{Between: []string{"all"}}}
+	checkSameValue(t, "a delay", rec.findUnverifiedResource(),
+		finding{run.ResourceNotSeen, "the scenario's resources and link delays were never measured"})
+}

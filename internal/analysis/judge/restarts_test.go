@@ -44,3 +44,81 @@ func TestStoreIsNotBlamedIfNodesLeftDownCostItsQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartPolicyIsSuggestedForExitUnderDiskOrMemoryFault(t *testing.T) {
+	fault := func(kind, node string, start, end int64) run.Fault {
+		return run.Fault{Kind: kind, Nodes: []string{node}, Start: start, End: end}
+	}
+	full := fault("disk.full", "n1", 4*s, 6*s)
+	// n1 exits at 5 s.
+	for _, tt := range []struct {
+		name      string
+		fault     run.Fault
+		policy    *plan.Restart
+		restarted bool
+		suggested bool
+	}{
+		{name: "a disk fault", fault: full, suggested: true},
+		{name: "a network fault", fault: fault("net.delay", "n1", 4*s, 6*s)},
+		{name: "damaged files", fault: fault(plan.DiskDamage, "n1", 4*s, 6*s)},
+		{name: "a fault on another node", fault: fault("disk.full", "n2", 4*s, 6*s)},
+		{name: "a fault recorded 300 ms later", fault: fault("disk.full", "n1", 5300*ms, 6*s), suggested: true},
+		{name: "a later fault", fault: fault("disk.full", "n1", 5301*ms, 6*s)},
+		{name: "a fault that ended 1 s earlier", fault: fault("disk.full", "n1", s, 4*s), suggested: true},
+		{name: "an earlier fault", fault: fault("disk.full", "n1", s, 4*s-1)},
+		{name: "the scenario has a policy", fault: full, policy: new(plan.Restart)},
+		{name: "the node was restarted", fault: full, restarted: true},
+	} {
+		j := &judgement{rec: &record{}, res: &run.Result{Faults: []run.Fault{tt.fault}}}
+		j.rec.plan.Target.Restart = tt.policy
+		data := run.Pack(run.ExitData{Restarted: tt.restarted})
+		exit := run.Event{T: 5 * s, Type: run.NodeExited, Node: "n1", Data: data}
+		want := ""
+		if tt.suggested {
+			want = "; if a supervisor would restart it under disk.full, write target.restart: on-failure"
+		}
+		checkSameValue(t, tt.name, j.restartHint(exit), want)
+	}
+}
+
+func TestRestartsDuringLoadAreCountedForEachNode(t *testing.T) {
+	exit := func(node string, at int64, restarted bool) run.Event {
+		return run.Event{T: at, Type: run.NodeExited, Node: node, Data: run.Pack(run.ExitData{Restarted: restarted})}
+	}
+	rec := &record{events: []run.Event{
+		exit("n3", 0, true), exit("n2", s, true), exit("n1", 2*s, true), exit("n2", 3*s, true), exit("n3", 4*s, false),
+	}}
+	var got run.Result
+	rec.countRestarts(&got)
+	checkSameValue(t, "result", got, run.Result{Restarts: 3, Warnings: []string{
+		"n1 exited once, and its restart policy started it again",
+		"n2 exited 2 times, and its restart policy started it again",
+	}})
+}
+
+func TestOneNodeLeftDownExcusesOnlyStoreThatMayNotFailOver(t *testing.T) {
+	down := run.Event{Type: run.MemberChanged, Kind: run.MemberDown, Node: "n1"}
+	events := []run.Event{
+		down, down,
+		{Type: run.MemberChanged, Kind: run.MemberRemoved, Node: "n2"},
+		{Type: run.NodeExited, Kind: run.MemberDown, Node: "n3"},
+	}
+	excuse := finding{run.TooLittle, "restart: never left n1 down, which the other nodes may depend on"}
+	for _, tt := range []struct {
+		name   string
+		target plan.Target
+		want   finding
+	}{
+		{"a quorum of three", plan.Target{Kind: "etcd", Nodes: 3}, finding{}},
+		{
+			"all shards on each node",
+			plan.Target{Kind: "kvserver", Nodes: 3, Config: map[string]string{"shards": "3"}},
+			finding{},
+		},
+		{"an unknown program", plan.Target{Kind: "exec", Nodes: 3, Program: new(plan.Program)}, excuse},
+		{"groups of programs", plan.Target{Kind: "exec", Nodes: 3, Groups: []plan.Group{{Count: 3}}}, excuse},
+	} {
+		rec := &record{plan: plan.Plan{Target: tt.target}, events: events}
+		checkSameValue(t, tt.name, rec.nodesLeftDownExcuse(), tt.want)
+	}
+}

@@ -1,0 +1,85 @@
+package judge
+
+import (
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/run"
+)
+
+func TestDiagnosisIsSkippedOnRequestUnlessExpectationNeedsIt(t *testing.T) {
+	for _, tt := range []struct {
+		name, expectation string
+		skip, diagnosed   bool
+	}{
+		{"not skipped", "linearizable", false, true},
+		{"skipped", "linearizable", true, false},
+		{"needed for the verdict", "diagnosis is disk", true, true},
+	} {
+		st := newHealthyRun()
+		st.setExpectations(tt.expectation)
+		res, err := Judge(t.Context(), st.files(t), Options{SkipDiagnosis: func(run.Result) bool { return tt.skip }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		checkSameValue(t, tt.name, res.Diagnosis.Answer != "", tt.diagnosed)
+	}
+}
+
+func TestResultRecordsInterruption(t *testing.T) {
+	st := newHealthyRun()
+	st.events = append([]run.Event{{T: 11 * s, Type: run.Interrupted}}, st.events...)
+	if res := mustJudge(t, st.files(t)); !res.Interrupted {
+		t.Errorf("the result does not record the interruption: %s, %s", res.Verdict, res.Why)
+	}
+}
+
+func TestRunInWhichBrownoutCrashedIsInconclusive(t *testing.T) {
+	files := newHealthyRun().files(t)
+	files[run.CrashFile] = &fstest.MapFile{Data: []byte("panic: index out of range\n")}
+	if res := mustJudge(t, files); res.Verdict != run.Inconclusive || res.Reason != run.TestbedBroken {
+		t.Errorf("%s, %s: %s; want an inconclusive run with a broken testbed", res.Verdict, res.Reason, res.Why)
+	}
+}
+
+func TestHistoryMustBeCompleteOnlyIfRunEndedNormally(t *testing.T) {
+	ended := []run.Event{{Type: run.RunEnded}}
+	for _, tt := range []struct {
+		name     string
+		events   []run.Event
+		ops      int
+		accepted bool
+	}{
+		{"all operations", ended, 10, true},
+		{"one is missing", ended, 9, false},
+		{"the run was killed", nil, 9, true},
+		{"the run ended with an error", []run.Event{{Type: run.RunEnded, Text: "disk full"}}, 9, true},
+	} {
+		rec := &record{events: tt.events, testbed: testbedEvents{load: &run.LoadData{Sent: 8, Unsent: 2}}}
+		checkSameValue(t, tt.name, rec.checkHistoryComplete(tt.ops) == nil, tt.accepted)
+	}
+}
+
+func TestTargetHasManifestsSettingsOrElseScenarios(t *testing.T) {
+	rec := &record{}
+	rec.plan.Target.Kind = "etcd"
+	rec.plan.Target.Nodes = 3
+	rec.plan.Target.Config = map[string]string{"heartbeat": "50ms"}
+	rec.plan.Target.Downstream = map[string]string{"mode": "sync"}
+	checkSameValue(t, "an older run", rec.effectiveTarget(),
+		run.Target{Kind: "etcd", Nodes: 3, Config: rec.plan.Target.Config, Downstream: rec.plan.Target.Downstream})
+
+	rec.manifest.Target = run.Target{
+		Kind: "etcd", Nodes: 3, Program: "etcd", Version: "3.5.0", Guarantees: &run.Guarantees{},
+		Config:     map[string]string{"heartbeat": "50ms", "election": "1s"},
+		Downstream: map[string]string{"mode": "sync", "timeout": "1s"},
+	}
+	checkSameValue(t, "recorded settings", rec.effectiveTarget(), rec.manifest.Target)
+}
+
+func TestCloneOfNilMapIsEmptyAndNotNil(t *testing.T) {
+	// A nil map would appear as null in result.json.
+	if got := cloneOrEmpty(nil); got == nil || len(got) != 0 {
+		t.Errorf("got %#v, want an empty map", got)
+	}
+}

@@ -1,0 +1,239 @@
+package judge
+
+import (
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestOperationsAreSelectedByKindAndShard(t *testing.T) {
+	rec := &record{plan: plan.Plan{Target: plan.Target{Config: map[string]string{"shards": "2"}}}}
+	put := history.Op{Kind: history.Put, Key: keyOfSecondShard}
+	for _, tt := range []struct {
+		name string
+		ops  metric.Ops
+		op   history.Op
+		want bool
+	}{
+		{"its kind", metric.Ops{Kind: "put"}, put, true},
+		{"another kind", metric.Ops{Kind: "get"}, put, false},
+		{"all kinds", metric.Ops{Kind: allKinds}, put, true},
+		{"captured requests", metric.Ops{Kind: capturedRequestsKind}, history.Op{Kind: history.ToolRequest}, true},
+		{
+			"a tool's summaries",
+			metric.Ops{Kind: string(history.ToolRequest)},
+			history.Op{Kind: history.IntervalMean},
+			true,
+		},
+		{"its shard", metric.Ops{Kind: "put", Shard: "1"}, put, true},
+		{"another shard", metric.Ops{Kind: "put", Shard: "0"}, put, false},
+		{"a dropped operation", metric.Ops{Kind: "get", Shard: "1"}, history.Op{}, true},
+	} {
+		checkSameValue(t, tt.name, rec.opFilter(tt.ops)(&tt.op), tt.want)
+	}
+}
+
+func TestLatencyCountsFromDueTimeOrCall(t *testing.T) {
+	resent := history.Op{
+		Kind: history.Put, Outcome: history.OK, Due: 10, Call: 30, Return: 100,
+		Resent: &history.Resent{Sends: 2, FirstAnswer: 35},
+	}
+	all := []metric.Span{{End: s}}
+	puts := metric.Ops{Kind: "put"}
+	firstReply := metric.Ops{Kind: "put", Answer: true}
+	rec := recordEndingAt(s, resent)
+	checkSameValue(t, "latency", slices.Collect(rec.latencies(puts, false, all)), []int64{90})
+	checkSameValue(t, "service time", slices.Collect(rec.latencies(puts, true, all)), []int64{70})
+	checkSameValue(t, "first reply", slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
+
+	rec.moreClients = &moreClientsModel{spans: []span{{0, s}}}
+	checkSameValue(t, "service time with more clients", slices.Collect(rec.latencies(puts, true, all)), []int64{90})
+	checkSameValue(t, "first reply with more clients", slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
+
+	rec = recordEndingAt(s, resent, unsentPutOp(20, 50))
+	checkSameValue(t, "unsent as recorded", slices.Collect(rec.latencies(puts, false, all)), []int64{90, 30})
+	checkSameValue(t, "unsent as slowest",
+		slices.Collect(rec.withUnsentMode(unsentAsSlowest).latencies(puts, false, all)), []int64{90, math.MaxInt64})
+	for ns := range rec.latencies(puts, false, all) {
+		checkSameValue(t, "stopping after the first", ns, 90)
+		break
+	}
+}
+
+func TestOutcomesAreCountedWithLateAndQueuedOperations(t *testing.T) {
+	// The timeout is 1 s.
+	queued := ackedPutOp(0, 2*s)
+	queued.Call = 2*s - ms
+	stalledFor := func(ns int64) *correction { return &correction{stalls: []span{{0, ns}}} }
+	for _, tt := range []struct {
+		name       string
+		op         history.Op
+		mode       unsentMode
+		correction *correction
+		want       metric.Counts
+	}{
+		{name: "succeeded", op: ackedPutOp(0, s), want: metric.Counts{OK: 1}},
+		{name: "failed", op: failedOpAt(history.Put, 0, "refused"), want: metric.Counts{Fail: 1}},
+		{
+			name: "timed out after a long time", op: onTimeOp(history.Put, history.Unknown, 0, 2*s),
+			want: metric.Counts{Unknown: 1},
+		},
+		{name: "aborted", op: abortedTxnOp(history.OK, 0, ms), want: metric.Counts{Aborts: 1}},
+		{name: "late", op: ackedPutOp(0, 2*s), want: metric.Counts{OK: 1, Late: 1}},
+		{
+			name: "late only because of a stall", op: ackedPutOp(0, 2*s), correction: stalledFor(s),
+			want: metric.Counts{OK: 1},
+		},
+		{name: "queued", op: queued, want: metric.Counts{OK: 1, Late: 1, Queued: 1}},
+		{
+			name: "queued, as if sent on time", op: queued, mode: unsentAsSentOnTime,
+			want: metric.Counts{OK: 1, Queued: 1},
+		},
+		{name: "unsent", op: unsentPutOp(0, s), want: metric.Counts{Fail: 1, Queued: 1}},
+		{
+			name: "unsent, as if sent on time", op: unsentPutOp(0, s), mode: unsentAsSentOnTime,
+			want: metric.Counts{OK: 1, Queued: 1},
+		},
+		{
+			name: "slow in the store although sent on time", op: ackedPutOp(0, 2*s), mode: unsentAsSentOnTime,
+			want: metric.Counts{OK: 1, Late: 1},
+		},
+	} {
+		rec := recordEndingAt(10*s, tt.op, onTimeOp(history.Get, history.OK, 0, ms))
+		rec.plan.Load.Timeout = time.Second
+		rec.unsentMode = tt.mode
+		rec.correction = tt.correction
+		got := rec.countOutcomes(metric.Ops{Kind: string(tt.op.Kind)}, []metric.Span{{End: s}})
+		checkSameValue(t, tt.name, got, tt.want)
+	}
+}
+
+func TestDroppedOperationsAreErrorsOnlyOfAllKinds(t *testing.T) {
+	rec := recordEndingAt(10*s, ackedPutOp(0, ms))
+	rec.dropped.Add(&history.Op{Outcome: history.Fail})
+	period := []metric.Span{{End: s}}
+	checkSameValue(t, "all", rec.countOutcomes(metric.Ops{Kind: allKinds}, period),
+		metric.Counts{OK: 1, Fail: 1, Queued: 1})
+	checkSameValue(t, "put", rec.countOutcomes(metric.Ops{Kind: "put"}, period), metric.Counts{OK: 1})
+}
+
+func TestBackgroundOperationsAreNeverLateOrQueued(t *testing.T) {
+	rec := recordEndingAt(10 * s)
+	rec.plan.Load.Timeout = time.Second
+	rec.backgroundOps.Add(&history.Op{Kind: history.Watch, Outcome: history.OK, Call: 2 * s, Return: 2*s + ms})
+	watches := metric.Ops{Kind: string(history.Watch)}
+	period := []metric.Span{{End: 3 * s}}
+	checkSameValue(t, "outcomes", rec.countOutcomes(watches, period), metric.Counts{OK: 1})
+	checkSameValue(t, "completed", rec.countCompleted(watches, period), 1)
+}
+
+func TestThroughputCountsSuccessesThatReturnedInPeriod(t *testing.T) {
+	rec := recordEndingAt(10*s,
+		onTimeOp(history.Transact, history.OK, 0, s),
+		onTimeOp(history.Transact, history.OK, s, 2*s),
+		onTimeOp(history.Transact, history.OK, s, 3*s),
+		onTimeOp(history.Query, history.OK, s, 2*s),
+		failedOpAt(history.Transact, s, "refused"),
+		abortedTxnOp(history.OK, s, 2*s),
+	)
+	ops := metric.Ops{Kind: string(history.Transact)}
+	period := []metric.Span{{Start: s, End: 3 * s}}
+	checkSameValue(t, "as measured", rec.countCompleted(ops, period), 2)
+	rec.moreClients = &moreClientsModel{spans: []span{{2 * s, 3 * s}}, replyFactor: 3}
+	checkSameValue(t, "with three times the replies in the last second", rec.countCompleted(ops, period), 4)
+}
+
+func TestLeaderChangeIsNewNodeOrTermAfterLoadStarted(t *testing.T) {
+	type events = []leaderEvent
+	first := leaderEvent{at: -s, node: "n1", term: 1}
+	several := func(at int64, nodes ...string) leaderEvent {
+		return leaderEvent{at: at, node: nodes[0], allLeaders: nodes}
+	}
+	for _, tt := range []struct {
+		name    string
+		leaders events
+		want    []leaderChange
+	}{
+		{"the first election", events{{at: s, node: "n1", term: 1}}, nil},
+		{"another node", events{first, {at: 0, node: "n2", term: 1}}, []leaderChange{{0, "0"}}},
+		{"another term", events{first, {at: s, node: "n1", term: 2}}, []leaderChange{{s, "0"}}},
+		{"before the load", events{first, {at: -1, node: "n2", term: 2}}, nil},
+		{"the same leader after a gap", events{first, {at: s}, {at: 2 * s, node: "n1", term: 1}}, nil},
+		{"the first leader of another shard", events{first, {at: s, node: "n2", shard: 1}}, nil},
+		{
+			"one of several leaders is new",
+			events{several(-s, "n1", "n2"), several(0, "n3", "n2"), several(s, "n1", "n2", "n3")},
+			[]leaderChange{{0, "0"}},
+		},
+	} {
+		rec := &record{testbed: testbedEvents{leaders: tt.leaders}}
+		checkSameValue(t, tt.name, rec.leaderChanges(), tt.want)
+	}
+}
+
+func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
+	rec := &record{testbed: testbedEvents{leaders: []leaderEvent{
+		{at: -s, node: "n1"},
+		{at: -s, node: "n1", shard: 1},
+		{at: s, node: "n2"},
+		{at: 2 * s, node: "n2", shard: 1},
+		{at: 3 * s, node: "n3"},
+	}}}
+	period := []metric.Span{{Start: s, End: 3 * s}}
+	checkSameValue(t, "all shards", rec.countLeaderChanges("", period), 2)
+	checkSameValue(t, "one shard", rec.countLeaderChanges("1", period), 1)
+	checkSameValue(t, "a shard without changes", rec.countLeaderChanges("2", period), 0)
+	rec.correction = &correction{afterNodeStalls: []span{{s, 2 * s}}}
+	checkSameValue(t, "without a change that a stall explains", rec.countLeaderChanges("", period), 1)
+}
+
+func TestMetricSourceUsesWholeSummariesOnlyForToolThatPrintsThem(t *testing.T) {
+	type outcome struct {
+		interval, completed int64
+		latencies           []int64
+		load                plan.Source
+	}
+	for _, tt := range []struct {
+		name string
+		tool run.Tool
+		want outcome
+	}{
+		{"single requests", run.Tool{Interval: s}, outcome{0, 1, []int64{ms}, plan.Source{PerRequest: true}}},
+		{"summaries", run.Tool{Source: run.FromIntervals, Interval: s}, outcome{s, 0, []int64{ms}, plan.Source{}}},
+		{
+			"summaries and a packet capture",
+			run.Tool{Source: run.FromIntervals, Interval: s, LinkLatency: true},
+			outcome{s, 0, []int64{7 * ms}, plan.Source{PerRequest: true}},
+		},
+	} {
+		// Both operations belong to one summary, which extends past the period.
+		rec := recordEndingAt(10*s, ackedPutOp(0, ms), ackedPutOp(s, s+ms))
+		rec.backgroundOps.Add(new(onTimeOp(history.ToolRequest, history.OK, 0, 7*ms)))
+		rec.plan.Load.Tool = &plan.Tool{}
+		rec.testbed.tool = &tt.tool
+		src := (&judgement{rec: rec, res: &run.Result{Load: run.Load{Tool: &tt.tool}}}).metricSource()
+		all := metric.Ops{Kind: allKinds}
+		period := []metric.Span{{End: s}}
+		latencies := slices.Collect(src.Latencies(all, false, period))
+		got := outcome{src.Interval, src.Completed(all, period), latencies, src.Load}
+		checkSameValue(t, tt.name, got, tt.want)
+	}
+}
+
+func TestMetricSourceHasRecoveryAndMarksFaultsOfFailedStore(t *testing.T) {
+	rec := recordEndingAt(10 * s)
+	rec.events = append(rec.events, run.Event{T: s, Type: run.FaultFired, Fault: "f1"})
+	rec.testbed.storeFailure = &run.FailureData{}
+	res := &run.Result{Faults: []run.Fault{{ID: "f1", Start: s, End: 2 * s}}, Recovery: &run.Recovery{Class: run.Stuck}}
+	src := (&judgement{rec: rec, res: res}).metricSource()
+	checkSameValue(t, "faults", src.Faults,
+		[]metric.Fault{{Fault: run.Fault{ID: "f1", Start: s, End: 2 * s, NotBack: true, Recovery: -1}, Fired: true}})
+	checkSameValue(t, "recovery", src.Recovery, res.Recovery)
+	checkSameValue(t, "load", src.Load, plan.Source{Scheduled: true, Keyed: true, Adjustable: true, PerRequest: true})
+}

@@ -1,0 +1,76 @@
+package judge
+
+import (
+	"testing"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestEachTimelineEntryThatStartedHasOnePeriod(t *testing.T) {
+	rec := recordEndingAt(10*s,
+		ackedPutOp(s, s+ms),
+		ackedPutOp(1600*ms, 1601*ms), // between the repetitions of f1
+		failedOpAt(history.Put, 2*s, "refused"),
+		abortedTxnOp(history.OK, 2*s, 2*s+ms),
+		ackedPutOp(4*s, 4*s+ms),
+		ackedPutOp(5*s-ms, 5*s), // due during l1, and completed during l2
+	)
+	res := &run.Result{
+		Faults: []run.Fault{
+			{ID: "f1.1", Kind: "net.delay", Start: s, End: 1500 * ms},
+			{ID: "f1.2", Kind: "net.delay", Start: 2 * s, End: 2500 * ms},
+			{ID: "f2", Kind: "disk.delay"}, // never injected
+		},
+		LoadEntries: []run.LoadEntry{
+			{ID: "l1", Name: "burst", Start: 4 * s, End: 5 * s},
+			{ID: "l2", Start: 5 * s, End: 7 * s},
+		},
+		Actions: []run.Action{{ID: "a1", Kind: plan.MemberAdd, Start: 8 * s, End: 9 * s}},
+	}
+	oneMilli := func(n int64) run.Quantiles { return run.Quantiles{P50: ms, P90: ms, P99: ms, P999: ms, Max: ms, N: n} }
+	checkSameValue(t, "periods", rec.timelineEntryMetrics(res), []run.Period{
+		{
+			ID: "f1", Kind: "net.delay",
+			Ops: run.Ops{OK: 1, Fail: 1, Aborts: 1, Rate: 1, Response: oneMilli(3), Service: oneMilli(3)},
+		},
+		{ID: "l1", Kind: "burst", Ops: run.Ops{OK: 2, Rate: 1, Response: oneMilli(2), Service: oneMilli(2)}},
+		{ID: "l2", Kind: plan.LoadKind, Ops: run.Ops{Rate: 0.5}},
+		{ID: "a1", Kind: plan.MemberAdd},
+	})
+}
+
+func TestFaultShowsItsSelectorAndPlannedTimeAfterBaseline(t *testing.T) {
+	const start = 7 * time.Second
+	warmup := plan.Phase{Name: "warmup", End: time.Second}
+	all := []plan.Phase{warmup, {Name: "baseline", End: 5 * time.Second}, {Name: "fault", End: 9 * time.Second}}
+	for _, tt := range []struct {
+		name   string
+		phases []plan.Phase
+		fault  plan.Fault
+		want   run.Fault
+	}{
+		{"a node", all, plan.Fault{Start: start, On: "leader"}, run.Fault{Selector: "leader", At: new(2 * s)}},
+		{
+			"a partition", all,
+			plan.Fault{Start: start, Split: "n1 | n2"},
+			run.Fault{Selector: "n1 | n2", At: new(2 * s)},
+		},
+		{"a link", all, plan.Fault{Start: start, From: "n1", To: "n2"}, run.Fault{Selector: "n1 → n2", At: new(2 * s)}},
+		{
+			"only a source", all,
+			plan.Fault{Start: start, On: "n3", From: "n1"},
+			run.Fault{Selector: "n3", At: new(2 * s)},
+		},
+		{"only a target", all, plan.Fault{Start: start, On: "n3", To: "n2"}, run.Fault{Selector: "n3", At: new(2 * s)}},
+		{"no baseline", all[:1], plan.Fault{Start: start}, run.Fault{At: new(6 * s)}},
+		{"a trigger", all, plan.Fault{Start: start, When: &plan.Trigger{}}, run.Fault{}},
+	} {
+		rec := &record{plan: plan.Plan{Phases: tt.phases, Faults: []plan.Fault{tt.fault}}}
+		got := make([]run.Fault, 1)
+		rec.addPlannedDetails(got)
+		checkSameValue(t, tt.name, got[0], tt.want)
+	}
+}

@@ -1,0 +1,407 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// writeGapOf returns the tracker of a period whose longest gap is [start, end), and that has an earlier
+// acknowledgement.
+func writeGapOf(start, end int64, tried int) writeGapTracker {
+	return writeGapTracker{longest: run.Progress{Start: start, End: end, Tried: tried}, anyAck: true}
+}
+
+// judgedGap returns the longest gap of a tracker with a verdict.
+func judgedGap(gap writeGapTracker, verdict, why string) run.Progress {
+	p := gap.longest
+	p.Verdict = verdict
+	p.Why = why
+	return p
+}
+
+func hangMessage(noWrite, length, start string, tried int) string {
+	return fmt.Sprintf("hang: %s was acknowledged for %s starting at %s (%d attempted), "+
+		"with no fault active and a quorum up", noWrite, length, start, tried)
+}
+
+func TestWriteGapIsHangOnlyIfLongAndFaultFree(t *testing.T) {
+	type gaps = []writeGapTracker
+	atThreshold := writeGapOf(10*s, 15*s, 3)
+	tooShort := writeGapOf(10*s, 15*s-1, 3)
+	tooFewWrites := writeGapOf(10*s, 15*s, 2)
+	equallyLong := writeGapOf(20*s, 25*s, 3)
+	longer := writeGapOf(30*s, 36*s, 4)
+	neverAcked := writeGapTracker{longest: run.Progress{Start: s, End: 2 * s, Tried: 1}}
+	hang := judgedGap(atThreshold, progressHang, hangMessage("no write", "5s", "10s", 3))
+	for _, tt := range []struct {
+		name      string
+		wholeRun  writeGapTracker
+		faultFree gaps
+		want      run.Progress
+	}{
+		{"5 s and three writes", atThreshold, gaps{atThreshold}, hang},
+		{"less than 5 s", tooShort, gaps{tooShort}, judgedGap(tooShort, verdictOK, "")},
+		{"two writes", tooFewWrites, gaps{tooFewWrites}, judgedGap(tooFewWrites, verdictOK, "")},
+		{"the first of equal gaps", atThreshold, gaps{atThreshold, equallyLong}, hang},
+		{
+			"the longest of several gaps", longer,
+			gaps{atThreshold, longer, equallyLong},
+			judgedGap(longer, progressHang, hangMessage("no write", "6s", "30s", 4)),
+		},
+		{
+			"during a fault", atThreshold, nil,
+			judgedGap(atThreshold, progressStalled, "no write was acknowledged for 5s starting at 10s"),
+		},
+		{
+			"a short run without any acknowledgement", neverAcked, nil,
+			judgedGap(neverAcked, progressStalled, "no write was acknowledged for 1s starting at 1s"),
+		},
+	} {
+		checkSameValue(t, tt.name, recordEndingAt(60*s).shardProgress(tt.wholeRun, tt.faultFree, "no write"), tt.want)
+	}
+}
+
+func TestWriteGapIsNoHangIfTestbedOrClientExplainsIt(t *testing.T) {
+	gap := writeGapOf(10*s, 16*s, 6)
+	timeouts := timedOutPutsAt(10*s, 11*s, 12*s, 13*s, 14*s, 15*s)
+	failures := func(text string) (ops []history.Op) {
+		for _, o := range timeouts {
+			ops = append(ops, failedOpAt(history.Put, o.Call, text))
+		}
+		return ops
+	}
+	stallUntil := func(end int64) *run.LoadData { return &run.LoadData{Still: []run.Still{{Start: 10 * s, End: end}}} }
+	hang := judgedGap(gap, progressHang, hangMessage("no write", "6s", "10s", 6))
+	excused := func(excuse string) run.Progress {
+		return judgedGap(gap, verdictUnknown,
+			"no write was acknowledged for 6s starting at 10s, but "+excuse+" of that time")
+	}
+	for _, tt := range []struct {
+		name string
+		ops  []history.Op
+		load *run.LoadData
+		host run.HostPart
+		want run.Progress
+	}{
+		{name: "a stall leaves 5 s", ops: timeouts, load: stallUntil(11 * s), want: hang},
+		{
+			name: "a stall leaves less", ops: timeouts, load: stallUntil(12 * s),
+			want: excused("the load generator itself stalled for 2s"),
+		},
+		{
+			name: "saturated CPUs", ops: timeouts, host: saturatedHostPart(10*s, 12*s),
+			want: excused("the testbed starved the nodes of CPU time for 2s"),
+		},
+		{
+			name: "a CPU quota", ops: timeouts, host: throttledHostPart(10*s, 16*s, 0.25),
+			want: excused("the testbed starved the nodes of CPU time for 1.5s"),
+		},
+		{
+			name: "a stall and equally long starvation", ops: timeouts,
+			load: stallUntil(11 * s), host: saturatedHostPart(12*s, 13*s),
+			want: excused("the load generator itself stalled for 1s"),
+		},
+		{
+			name: "the client crashed", ops: failures(string(history.ClientExited)),
+			want: judgedGap(gap, verdictUnknown, "the client failed on most writes from 10s to 16s"),
+		},
+		{
+			name: "the store is full", ops: failures("no space left"),
+			want: judgedGap(gap, progressStalled, "no write was acknowledged for 6s starting at 10s"),
+		},
+	} {
+		rec := recordEndingAt(60*s, tt.ops...)
+		rec.testbed.load = tt.load
+		rec.testbed.hostPhases = hostPhaseOfParts("recovery", tt.host)
+		checkSameValue(t, tt.name, rec.shardProgress(gap, []writeGapTracker{gap}, "no write"), tt.want)
+	}
+}
+
+func TestFirstOfLongestExcusedGapsIsReportedUnlessAnotherIsHang(t *testing.T) {
+	rec := recordEndingAt(60 * s)
+	rec.testbed.load = &run.LoadData{Still: []run.Still{{Start: 0, End: 40 * s}}}
+	gaps := []writeGapTracker{writeGapOf(0, 5*s, 3), writeGapOf(10*s, 16*s, 3), writeGapOf(20*s, 26*s, 3)}
+	checkSameValue(t, "all gaps are excused", rec.shardProgress(gaps[1], gaps, "no write"),
+		judgedGap(gaps[1], verdictUnknown, "no write was acknowledged for 6s starting at 10s, "+
+			"but the load generator itself stalled for 6s of that time"))
+
+	hang := writeGapOf(50*s, 55*s, 3)
+	checkSameValue(t, "a shorter gap is not excused", rec.shardProgress(gaps[1], append(gaps, hang), "no write"),
+		judgedGap(hang, progressHang, hangMessage("no write", "5s", "50s", 3)))
+}
+
+func TestWriteGapWhileBacklogDrainsIsStall(t *testing.T) {
+	// After the gap, queued requests complete at 2/s, so the six that timed out took half of the gap.
+	ops := timedOutPutsAt(10*s, 11*s, 12*s, 13*s, 14*s, 15*s)
+	for at := 16 * s; at < 18*s; at += 500 * ms {
+		ops = append(ops, ackedPutOp(at-600*ms, at))
+	}
+	rec := recordEndingAt(60*s, ops...)
+	rec.plan.Load.Timeout = time.Second
+	rec.events = append(rec.events, run.Event{T: s, Type: run.FaultFired})
+	gap := writeGapOf(10*s, 16*s, 6)
+	checkSameValue(t, "the longest gap", rec.shardProgress(gap, []writeGapTracker{gap}, "no write"),
+		judgedGap(gap, progressStalled, "no write was acknowledged from 10s to 16s, while a backlog drained"))
+
+	longer := writeGapOf(30*s, 40*s, 9)
+	checkSameValue(t, "a longer gap during a fault", rec.shardProgress(longer, []writeGapTracker{gap}, "no write"),
+		judgedGap(longer, progressStalled, "no write was acknowledged for 10s starting at 30s"))
+}
+
+func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
+	notChecked := run.Progress{Verdict: run.NotChecked, Why: "no write was attempted"}
+	for _, tt := range []struct {
+		name    string
+		loadEnd int64
+		ops     []history.Op
+		want    run.Progress
+	}{
+		{"only reads", 5 * s, []history.Op{onTimeOp(history.Get, history.OK, 0, ms)}, notChecked},
+		{"only an unsent write", 5 * s, []history.Op{unsentPutOp(s, 2*s)}, notChecked},
+		{
+			"a write is acknowledged after the load ended", 5 * s,
+			[]history.Op{ackedPutOp(4*s, 6*s)},
+			run.Progress{Verdict: verdictOK, Start: 4 * s, End: 5 * s, Tried: 1},
+		},
+		{
+			"a write is sent as the load ends", 5 * s,
+			[]history.Op{ackedPutOp(5*s, 6*s)},
+			run.Progress{Verdict: verdictOK},
+		},
+		{
+			"a write times out after the load ended", 5 * s, timedOutPutsAt(4 * s),
+			judgedGap(writeGapOf(4*s, 5*s, 1), progressStalled, "no write was acknowledged for 1s starting at 4s"),
+		},
+		{
+			"a run of exactly 5 s hangs throughout", 5 * s, timedOutPutsAt(0, s, 2*s),
+			judgedGap(writeGapOf(0, 5*s, 3), progressHang, hangMessage("no write", "5s", "0s", 3)),
+		},
+	} {
+		checkSameValue(t, tt.name, recordEndingAt(tt.loadEnd, tt.ops...).assessProgress(nil), tt.want)
+	}
+}
+
+func TestHangIncludesTimeThatWritesWaitedAfterLoadEnded(t *testing.T) {
+	rec := recordEndingAt(10*s, ackedPutOp(7*s, 14*s), ackedPutOp(8*s, 14*s), ackedPutOp(9*s, 14*s))
+	checkSameValue(t, "progress", rec.assessProgress([]run.Fault{{Start: 13 * s, End: 14 * s, Healed: run.HealedYes}}),
+		judgedGap(writeGapOf(7*s, 13*s, 3), progressHang, hangMessage("no write", "6s", "7s", 3)))
+}
+
+func TestProgressReportsShardWithWorstVerdictAndThenLongestGap(t *testing.T) {
+	type ops = []history.Op
+	type outcome struct {
+		shard   int
+		verdict string
+	}
+	hang := func() ops { return append(timedOutPutsAt(s, 2*s, 3*s), ackedPutOp(5*s, 6*s)) }
+	for _, tt := range []struct {
+		name          string
+		first, second ops
+		want          outcome
+	}{
+		{"the first gap is longer", ops{ackedPutOp(0, 2*s)}, ops{ackedPutOp(0, s)}, outcome{0, verdictOK}},
+		{"the second gap is longer", ops{ackedPutOp(0, s)}, ops{ackedPutOp(0, 2*s)}, outcome{1, verdictOK}},
+		{"equal gaps", ops{ackedPutOp(0, s)}, ops{ackedPutOp(0, s)}, outcome{0, verdictOK}},
+		{"the first shard hangs", hang(), ops{ackedPutOp(0, 9*s)}, outcome{0, progressHang}},
+		{"the second shard hangs", ops{ackedPutOp(0, 9*s)}, hang(), outcome{1, progressHang}},
+		{"only one shard has a write", nil, ops{ackedPutOp(9*s, 11*s)}, outcome{1, verdictOK}},
+		{
+			"only the other shard acknowledges a write after the load",
+			timedOutPutsAt(9 * s),
+			ops{ackedPutOp(9*s, 11*s)},
+			outcome{0, progressStalled},
+		},
+	} {
+		all := slices.Concat(opsOnKey(keyOfFirstShard, tt.first...), opsOnKey(keyOfSecondShard, tt.second...))
+		rec := recordEndingAt(10*s, all...)
+		rec.plan.Target.Config = map[string]string{"shards": "2"}
+		p := rec.assessProgress(nil)
+		checkSameValue(t, tt.name, outcome{p.Shard, p.Verdict}, tt.want)
+	}
+}
+
+func TestWriteGapLastsFromFirstUnansweredCallToNextAcknowledgement(t *testing.T) {
+	type ops = []history.Op
+	gap := func(start, end int64, tried int, firstAck int64) writeGapTracker {
+		return writeGapTracker{
+			longest: run.Progress{Start: start, End: end, Tried: tried}, anyAttempt: true,
+			anyAck: firstAck > 0, firstAck: firstAck,
+		}
+	}
+	// The period is [100, 200).
+	for _, tt := range []struct {
+		name string
+		ops  ops
+		want writeGapTracker
+	}{
+		{"two writes overlap", ops{ackedPutOp(110, 150), ackedPutOp(120, 140)}, gap(110, 140, 2, 140)},
+		{"the history is not sorted", ops{ackedPutOp(120, 140), ackedPutOp(110, 150)}, gap(110, 140, 2, 140)},
+		{"equal gaps", ops{ackedPutOp(110, 120), ackedPutOp(130, 140)}, gap(110, 120, 1, 120)},
+		{"a call at an acknowledgement", ops{ackedPutOp(110, 120), ackedPutOp(120, 150)}, gap(120, 150, 1, 120)},
+		{"acknowledged after the period", ops{ackedPutOp(110, 250)}, gap(110, 200, 1, 0)},
+		{"called before the period", ops{ackedPutOp(50, 150)}, writeGapTracker{anyAck: true, firstAck: 150}},
+		{"a read", ops{onTimeOp(history.Get, history.OK, 110, 120)}, writeGapTracker{}},
+	} {
+		got := recordEndingAt(s, tt.ops...).writeGapsByShard(span{100, 200})
+		checkSameValue(t, tt.name, got, []writeGapTracker{tt.want})
+	}
+}
+
+func TestWriteGapTrackerKeepsFirstAcknowledgementAcrossBatches(t *testing.T) {
+	var got writeGapTracker
+	got.addCallsAndAcks([]int64{1, 5}, []int64{2})
+	got.addCallsAndAcks([]int64{7}, []int64{9})
+	checkSameValue(t, "tracker", got, writeGapTracker{
+		longest: run.Progress{Start: 5, End: 9, Tried: 2}, anyAttempt: true, anyAck: true, firstAck: 2,
+	})
+}
+
+func TestFaultFreeSpansExcludeFaultsAndStalledNodes(t *testing.T) {
+	healed := func(start, end int64) run.Fault { return run.Fault{Start: start, End: end, Healed: run.HealedYes} }
+	stall := func(how run.Standstill) []nodeStall {
+		return []nodeStall{{"n1", run.StoodData{Still: run.Still{Start: 2 * s, End: 4 * s}, How: how}}}
+	}
+	whole := []span{{0, 10 * s}}
+	around := []span{{0, 2 * s}, {4 * s, 10 * s}}
+	for _, tt := range []struct {
+		name   string
+		faults []run.Fault
+		stalls []nodeStall
+		want   []span
+	}{
+		{"a fault that was never injected", []run.Fault{{}}, nil, whole},
+		{"a healed fault", []run.Fault{healed(2*s, 4*s)}, nil, around},
+		{"a heal that was not verified", []run.Fault{{Start: 2 * s, End: 4 * s}}, nil, around[:1]},
+		{"adjacent faults out of order", []run.Fault{healed(3*s, 4*s), healed(2*s, 3*s)}, nil, around},
+		{"a fault within another", []run.Fault{healed(2*s, 4*s), healed(2500*ms, 3*s)}, nil, around},
+		{"a fault throughout", []run.Fault{healed(0, 10*s)}, nil, nil},
+		{"a stopped node", nil, stall(run.NodeStopped), around},
+		{"a stall of brownout itself", nil, stall(run.NodesUnwatched), whole},
+	} {
+		rec := recordEndingAt(10 * s)
+		rec.testbed.nodeStalls = tt.stalls
+		checkSameValue(t, tt.name, rec.faultFreeSpans(tt.faults), tt.want)
+	}
+}
+
+func TestReplicasAreComparedWithinTheirSetAtEqualLogIndex(t *testing.T) {
+	state := func(node string, applied uint64, sum string) replicaState {
+		return replicaState{node: node, ReplicaData: run.ReplicaData{Applied: applied, SHA256: sum}}
+	}
+	first := state("n1", 9, "aa")
+	const differentIndexes = "the nodes were at different applied log indexes when their digests were read"
+	for _, tt := range []struct {
+		name         string
+		states       []replicaState
+		verdict, why string
+	}{
+		{"no digests", nil, verdictUnknown, ""},
+		{"one node", []replicaState{first}, verdictOK, ""},
+		{"equal states", []replicaState{first, state("n2", 9, "aa")}, verdictOK, ""},
+		{"another replica set", []replicaState{first, state("cache", 9, "bb")}, verdictOK, ""},
+		{"a node is behind", []replicaState{first, state("n2", 8, "bb")}, verdictUnknown, differentIndexes},
+		{
+			"one of three nodes is behind",
+			[]replicaState{first, state("n2", 9, "aa"), state("n3", 8, "bb")},
+			verdictUnknown, differentIndexes,
+		},
+		{
+			"a digest is missing",
+			[]replicaState{first, {node: "n2", why: "timeout"}},
+			verdictUnknown, "state digest unavailable: n2: timeout",
+		},
+		{
+			"different states outrank a missing digest",
+			[]replicaState{first, {node: "n2", why: "timeout"}, state("n3", 9, "bb")},
+			replicasDiverged,
+			"replicas differ: n1 and n3 both applied the log up to 9, but their states differ (sha256 aa… and bb…)",
+		},
+	} {
+		rec := &record{nodes: plan.Layout{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}, {Name: "cache", Set: "cache"}}}
+		rec.testbed.replicas = tt.states
+		got := rec.compareReplicas()
+		got.States = nil
+		checkSameValue(t, tt.name, got, run.Replicas{Verdict: tt.verdict, Why: tt.why})
+	}
+}
+
+func TestOperationOverlapsFaultIfInFlightWhileFaultIsActive(t *testing.T) {
+	fault := run.Fault{Start: 2 * s, End: 4 * s}
+	queued := ackedPutOp(3*s, 6*s)
+	queued.Call = 5 * s
+	for _, tt := range []struct {
+		name              string
+		fault             run.Fault
+		ops               []history.Op
+		tool              *run.Tool
+		overlap, answered int
+	}{
+		{"returns at the start", fault, []history.Op{ackedPutOp(s, 2*s)}, nil, 1, 1},
+		{"returns before the start", fault, []history.Op{ackedPutOp(s, 2*s-1)}, nil, 0, 0},
+		{"returns at the end", fault, []history.Op{ackedPutOp(3*s, 4*s)}, nil, 1, 1},
+		{"called at the end", fault, []history.Op{ackedPutOp(4*s, 5*s)}, nil, 1, 0},
+		{"due during the fault and called after it", fault, []history.Op{queued}, nil, 0, 0},
+		{"times out", fault, timedOutPutsAt(2 * s), nil, 1, 0},
+		{"the fault was never injected", run.Fault{}, []history.Op{ackedPutOp(0, s)}, nil, 0, 0},
+		{"the fault starts with the load", run.Fault{End: s}, []history.Op{ackedPutOp(0, s)}, nil, 1, 1},
+		{"a load tool was active just before", fault, []history.Op{ackedPutOp(s, 2*s-1)}, &run.Tool{}, 1, 0},
+		{
+			"a load tool was active during the fault too", fault,
+			[]history.Op{ackedPutOp(s, 2*s), ackedPutOp(2*s, 3*s)},
+			&run.Tool{}, 2, 2,
+		},
+	} {
+		rec := recordEndingAt(10*s, tt.ops...)
+		rec.testbed.tool = tt.tool
+		got := []run.Fault{tt.fault}
+		rec.countOpsOverlappingFaults(got)
+		want := tt.fault
+		want.Overlap = tt.overlap
+		want.Answered = tt.answered
+		checkSameValue(t, tt.name, got[0], want)
+	}
+}
+
+func TestHangNamesItsShardIfThereAreSeveral(t *testing.T) {
+	rec := recordEndingAt(5*s, opsOnKey(keyOfSecondShard, timedOutPutsAt(0, s, 2*s)...)...)
+	rec.plan.Target.Config = map[string]string{"shards": "2"}
+	checkSameValue(t, "message", rec.assessProgress(nil).Why, hangMessage("no write to shard 1", "5s", "0s", 3))
+}
+
+func TestTimeInWhichNodeIsDownIsNotFaultFree(t *testing.T) {
+	rec := recordEndingAt(10 * s)
+	rec.events = append(rec.events,
+		run.Event{T: 2 * s, Type: run.NodeExited, Node: "n1"}, run.Event{T: 4 * s, Type: run.NodeReady, Node: "n1"})
+	checkSameValue(t, "periods", rec.faultFreeSpans(nil), []span{{0, 2 * s}, {4 * s, 10 * s}})
+}
+
+func TestWriteGapContinuesAcrossPartsOfLongHistory(t *testing.T) {
+	// One put per millisecond for 30 s. Only those of the first second are acknowledged.
+	rec := recordEndingAt(30 * s)
+	defer rec.measuredOps.Close()
+	for call := int64(0); call < 30*s; call += ms {
+		o := ackedPutOp(call, call+1)
+		o.Key = fmt.Sprintf("%064d", call) // long keys make the table large enough to be split
+		if call >= s {
+			o.Outcome = history.Unknown
+		}
+		rec.measuredOps.Add(&o)
+	}
+	if len(rec.measuredOps.Cuts(0, 30*s)) == 0 {
+		t.Fatal("the history is too short to be split")
+	}
+	checkSameValue(t, "longest gap", rec.writeGapsByShard(span{0, 30 * s})[0].longest,
+		run.Progress{Start: s, End: 30 * s, Tried: 29000})
+}
+
+func TestWriteWithoutErrorCountsAsSentEvenIfItTookNoTime(t *testing.T) {
+	if !isAttemptedWrite(new(ackedPutOp(s, s))) {
+		t.Error("the write does not count as attempted")
+	}
+}

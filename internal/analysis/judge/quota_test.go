@@ -1,0 +1,45 @@
+package judge
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestQuotaThrottlingIsMeanOverPeriod(t *testing.T) {
+	later := throttledHostPart(4*s, 8*s, 1)
+	later.Quota = "another quota"
+	rec := &record{}
+	rec.testbed.hostPhases = hostPhaseOfParts("fault",
+		throttledHostPart(0, 2*s, 0.5), contendedHostPart(2*s, 4*s, 0, 0), later)
+	for _, tt := range []struct {
+		name     string
+		limit    float64
+		exceeded bool
+	}{
+		{"at the limit", 0.25, false},
+		{"above the limit", 0.125, true},
+	} {
+		got, exceeded := rec.measureQuotaThrottling([]span{{0, 4 * s}}, tt.limit)
+		checkSameValue(t, tt.name, exceeded, tt.exceeded)
+		checkSameValue(t, tt.name, got, noiseMeasurement{
+			run.NoiseCause{Metric: run.OuterQuota, Period: "from 0s to 4s", End: 4 * s, Share: 0.25, Limit: tt.limit},
+			"a quota of 1 CPU throttled brownout for 1s from 0s to 4s (25 % of the time)",
+		})
+	}
+	if got, exceeded := rec.measureQuotaThrottling([]span{{2 * s, 4 * s}}, 0); exceeded || got != (noiseMeasurement{}) {
+		t.Errorf("a period without throttling: exceeded = %v: %+v", exceeded, got)
+	}
+}
+
+func TestIntervalThrottledAboveLimitIsDisturbance(t *testing.T) {
+	rec := &record{}
+	rec.testbed.hostPhases = hostPhaseOfParts("fault", throttledHostPart(0, s, 0.01), throttledHostPart(s, 3*s, 0.5))
+	checkSameValue(t, "disturbances", rec.quotaStalls(), []disturbance{{
+		span: span{s, 3 * s}, source: sourceQuota, lostCPUShare: 0.5,
+		why: "a quota of 1 CPU throttled brownout for 1s from 1s to 3s (50 % of the time)",
+		cause: run.NoiseCause{
+			Metric: run.OuterQuota, Period: "from 1s to 3s", Start: s, End: 3 * s, Share: 0.5, Limit: 0.01,
+		},
+	}})
+}

@@ -1,0 +1,176 @@
+package judge
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+func mustOpenRecording(t *testing.T, st *fakeRun, res run.Result, queries ...metric.Query) *Recording {
+	t.Helper()
+	r, err := Open(t.Context(), st.files(t), res, queries...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := r.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return r
+}
+
+func TestRecordingCountsOnlyItsOwnTimeSlices(t *testing.T) {
+	type outcome struct{ ok, completed, latencies, means, length, recoveryShown int64 }
+	// The run has 50 operations per second and ends at 12 s.
+	for _, tt := range []struct {
+		name  string
+		turns *plan.Turns
+		want  outcome
+	}{
+		{"a continuous load", nil, outcome{200, 200, 200, 200, 4 * s, stats.RecoveryShown}},
+		{
+			// The first 50 ms of a slice have three operations. The last 1.1 s of load begin at 8.9 s.
+			"the first and the last of four seconds", &plan.Turns{Slice: time.Second},
+			outcome{94, 94, 94, 94, 1900 * ms, 3100 * ms},
+		},
+	} {
+		st := newHealthyRun()
+		st.plan.Load.Turns = tt.turns
+		r := mustOpenRecording(t, st, run.Result{})
+		all := metric.Ops{Kind: allKinds}
+		period := []metric.Span{{End: 4 * s}}
+		checkSameValue(t, tt.name, outcome{
+			r.Count(all, period).OK, r.Completed(all, period),
+			int64(len(slices.Collect(r.Latencies(all, false, period)))),
+			int64(len(slices.Collect(r.Means(all, false, period)))),
+			r.Length(period), r.RecoveryShown,
+		}, tt.want)
+	}
+}
+
+func TestRecordingCountsDroppedOperationsAndLoadEntries(t *testing.T) {
+	st := newHealthyRun()
+	st.ops = slices.Delete(st.ops, 3, 4)
+	st.event(run.LoadEnded).Data = run.Pack(run.LoadData{Dropped: 1, StillLeast: ms})
+	res := run.Result{
+		Phases:      []run.Phase{phaseBetween("baseline", s, 5*s)},
+		LoadEntries: []run.LoadEntry{{ID: "l1", Start: 8 * s, End: 9 * s, Recovery: 7}},
+	}
+	r := mustOpenRecording(t, st, res, metric.Query{Metric: metric.Metric{Name: metric.Recover}})
+	checkSameValue(t, "failures", r.Count(metric.Ops{Kind: allKinds}, []metric.Span{{End: s}}).Fail, 1)
+	if len(r.Faults) != 1 || r.Faults[0].ID != "l1" || r.Faults[0].Recovery != 0 {
+		t.Errorf("entries %+v, want l1 with a recomputed recovery time of 0", r.Faults)
+	}
+}
+
+func TestRecordingOfLoadToolUsesCapturedLatenciesAndPartsOfIntervals(t *testing.T) {
+	tool := run.Tool{Source: run.FromIntervals, Interval: s, LinkLatency: true}
+	st := newLoadToolRun(tool)
+	st.ops = append(st.ops, history.Op{
+		ID: 9000, Kind: history.ToolRequest, Outcome: history.OK, Return: 7 * ms, Phase: history.Background, Data: "{}",
+	})
+	r := mustOpenRecording(t, st, run.Result{Load: run.Load{Tool: &tool}})
+	checkSameValue(t, "interval", r.Interval, 0)
+	checkSameValue(t, "latencies",
+		slices.Collect(r.Latencies(metric.Ops{Kind: allKinds}, false, []metric.Span{{End: s}})), []int64{7 * ms})
+}
+
+func TestRecordingNeedsManifestOnlyForOperationsThatCheckerDerives(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		metric  metric.Metric
+		derived bool
+	}{
+		{"a scheduled operation", metric.Metric{Name: metric.Mean, Op: "put"}, false},
+		{"a background operation", metric.Metric{Name: metric.Mean, Op: string(history.Delivery)}, true},
+		{"redeliveries", metric.Metric{Name: metric.Redeliveries}, true},
+	} {
+		st := newHealthyRun()
+		query := metric.Query{Metric: tt.metric}
+		checkSameValue(t, tt.name, mustOpenRecording(t, st, run.Result{}, query).Scheduled().Len(), 600)
+
+		files := st.files(t)
+		delete(files, run.ManifestFile)
+		r, err := Open(t.Context(), files, run.Result{}, query)
+		if err == nil {
+			err = r.Close()
+		}
+		if (err != nil) != tt.derived {
+			t.Errorf("%s without a manifest: error %v, want an error = %v", tt.name, err, tt.derived)
+		}
+	}
+}
+
+func TestRecordingYieldsSelectedOperationsOfLoadOrBackground(t *testing.T) {
+	rec := recordEndingAt(s, ackedPutOp(1, 2), onTimeOp(history.Get, history.OK, 2, 9), ackedPutOp(3, 6))
+	rec.backgroundOps.Add(new(onTimeOp(history.Watch, history.OK, 4, 5)))
+	r := &Recording{rec: rec}
+	period := metric.Span{End: s}
+	calls := func(kind history.Kind, limit int) (out []int64) {
+		for o := range r.Operations(metric.Ops{Kind: string(kind)}, period) {
+			out = append(out, o.Call)
+			if len(out) == limit {
+				break
+			}
+		}
+		return out
+	}
+	checkSameValue(t, "puts", calls(history.Put, 9), []int64{1, 3})
+	checkSameValue(t, "the first put", calls(history.Put, 1), []int64{1})
+	checkSameValue(t, "watches", calls(history.Watch, 9), []int64{4})
+
+	latencies := r.latencies(metric.Ops{Kind: "put"}, false, []metric.Span{period})
+	checkSameValue(t, "latencies of puts", slices.Collect(latencies), []int64{1, 3})
+	for ns := range latencies {
+		checkSameValue(t, "latency of the first put", ns, 1)
+		break
+	}
+}
+
+func TestRecordedFailureTakesAtLeastTimeout(t *testing.T) {
+	r := &Recording{rec: &record{plan: plan.Plan{Load: plan.Load{Timeout: 100}}}}
+	for _, tt := range []struct {
+		name    string
+		outcome history.Outcome
+		service bool
+		want    [2]int64 // start and latency
+	}{
+		{"the latency of a success", history.OK, false, [2]int64{10, 20}},
+		{"the service time of a success", history.OK, true, [2]int64{25, 5}},
+		{"the latency of a failure", history.Fail, false, [2]int64{10, 115}},
+		{"the service time of an unknown outcome", history.Unknown, true, [2]int64{25, 100}},
+	} {
+		start, ns := r.Latency(&history.Op{Outcome: tt.outcome, Due: 10, Call: 25, Return: 30}, tt.service)
+		checkSameValue(t, tt.name, [2]int64{start, ns}, tt.want)
+	}
+}
+
+func TestOwnTimeSlicesStartAfterHandover(t *testing.T) {
+	rec := &record{plan: plan.Plan{Load: plan.Load{Turns: &plan.Turns{Slice: time.Second, Second: true}}}}
+	for _, tt := range []struct {
+		name   string
+		period metric.Span
+		want   []metric.Span
+	}{
+		{
+			"a whole cycle",
+			metric.Span{End: 4 * s},
+			[]metric.Span{{Start: 1050 * ms, End: 2 * s}, {Start: 2050 * ms, End: 3 * s}},
+		},
+		{
+			"within a slice",
+			metric.Span{Start: 1200 * ms, End: 1300 * ms},
+			[]metric.Span{{Start: 1200 * ms, End: 1300 * ms}},
+		},
+		{"up to the end of the handover", metric.Span{End: 1050 * ms}, nil},
+	} {
+		checkSameValue(t, tt.name, rec.ownTimeSlices([]metric.Span{tt.period}), tt.want)
+	}
+}
