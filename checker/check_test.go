@@ -72,7 +72,7 @@ func verifyConflicts(t *testing.T, ops []history.Op, res Result) {
 		if c.Label == "" || c.Text == "" || len(c.Ops) == 0 {
 			t.Errorf("conflict without label, text or operations: %+v\n%s", c, formatHistory(ops))
 		}
-		if c.Label == "not linearizable" || strings.Contains(c.Text, "the value only possible value was") {
+		if c.Label == "not linearizable" || strings.Contains(c.Text, "the only possible value was") {
 			verifyShrunkConflict(t, ops, c)
 		}
 		if referenceCheck(c.Core) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"brownout/internal/history"
 )
@@ -419,7 +420,7 @@ var conflictCases = []struct {
 
 func TestCheckLabelsAndExplainsEachKindOfViolation(t *testing.T) {
 	for _, tt := range conflictCases {
-		t.Run(tt.name, func(t *testing.T) {
+		runWithFrozenClock(t, tt.name, func(t *testing.T) {
 			res := mustCheck(t, tt.hist.ops, Options{})
 			if res.Verdict != Illegal || len(res.Conflicts) != 1 {
 				t.Fatalf("Check = %s, %d conflicts; want one illegal key\n%s", res.Verdict, len(res.Conflicts),
@@ -449,7 +450,7 @@ func TestOperationsListedInAViolationAreNotLinearizableByThemselves(t *testing.T
 		if strings.Contains(tt.name, "append") {
 			continue
 		}
-		t.Run(tt.name, func(t *testing.T) {
+		runWithFrozenClock(t, tt.name, func(t *testing.T) {
 			res := mustCheck(t, tt.hist.ops, Options{})
 			var core []history.Op
 			for _, o := range tt.hist.ops {
@@ -478,35 +479,39 @@ func TestCheckCountsAllViolationsOnAKeyAndReportsTheEarliest(t *testing.T) {
 
 // The key has four conflicts: three reads of a value that a cas had replaced, and one read of an overwritten value.
 func TestCheckCountsAllViolationsOnAKeyWithManyOperations(t *testing.T) {
-	h := newTestHistory()
-	for i := range int64(maxFullExplainOps) {
-		v := fmt.Sprint("v", i)
-		h.put(v, 10*i, 10*i+1)
-		if i == 100 || i == 200 || i == 300 {
-			h.cas(v, v+"x", v, 10*i+2, 10*i+3).get(v, 10*i+5, 10*i+6)
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestHistory()
+		for i := range int64(maxFullExplainOps) {
+			v := fmt.Sprint("v", i)
+			h.put(v, 10*i, 10*i+1)
+			if i == 100 || i == 200 || i == 300 {
+				h.cas(v, v+"x", v, 10*i+2, 10*i+3).get(v, 10*i+5, 10*i+6)
+			}
 		}
-	}
-	h.get("v7", 20*maxFullExplainOps, 20*maxFullExplainOps+1)
-	res := mustCheck(t, h.ops, Options{})
-	if res.Found != 4 || res.Conflicts[0].Key != "k7" {
-		t.Errorf("%d conflicts, want 4: %+v", res.Found, res.Conflicts)
-	}
+		h.get("v7", 20*maxFullExplainOps, 20*maxFullExplainOps+1)
+		res := mustCheck(t, h.ops, Options{})
+		if res.Found != 4 || res.Conflicts[0].Key != "k7" {
+			t.Errorf("%d conflicts, want 4: %+v", res.Found, res.Conflicts)
+		}
+	})
 }
 
 // For a long key, the explanation uses only the operations near the read of a value that was never written. The
 // rejected cas that tried to write the value may be far away, and must still be found. The history has one rejected cas
 // for each read.
 func TestCheckIdentifiesReadOfARejectedWriteInALongHistory(t *testing.T) {
-	h := newTestHistory().put("v", 0, 1)
-	for i := range int64(maxFullExplainOps) {
-		h.cas("other", fmt.Sprint("c", i), "v", 10*i+2, 10*i+3)
-	}
-	for i := range int64(maxFullExplainOps) {
-		h.get(fmt.Sprint("c", i), 10*(maxFullExplainOps+i), 10*(maxFullExplainOps+i)+1)
-	}
-	if res := mustCheck(t, h.ops, Options{}); res.Verdict != Illegal || res.Conflicts[0].Label != "aborted write observed" {
-		t.Errorf("%s: %+v", res.Verdict, res.Conflicts)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestHistory().put("v", 0, 1)
+		for i := range int64(maxFullExplainOps) {
+			h.cas("other", fmt.Sprint("c", i), "v", 10*i+2, 10*i+3)
+		}
+		for i := range int64(maxFullExplainOps) {
+			h.get(fmt.Sprint("c", i), 10*(maxFullExplainOps+i), 10*(maxFullExplainOps+i)+1)
+		}
+		if res := mustCheck(t, h.ops, Options{}); res.Verdict != Illegal || res.Conflicts[0].Label != "aborted write observed" {
+			t.Errorf("%s: %+v", res.Verdict, res.Conflicts)
+		}
+	})
 }
 
 func TestKeysOptionLimitsTheNumberOfReportedViolations(t *testing.T) {
@@ -522,30 +527,32 @@ func TestKeysOptionLimitsTheNumberOfReportedViolations(t *testing.T) {
 }
 
 func TestViolationFoundBySearchIsShrunkToASmallCounterexample(t *testing.T) {
-	// The values repeat, and a cas with an unknown outcome could have written "a" if its expected value had ever
-	// existed. No rule of conflictFinder explains this conflict, so it must be found by the search and then shrunk.
-	h := newTestHistory().cas("z", "a", "z", 0, 1).asUnknown()
-	for i := range int64(60) {
-		h.put([]string{"a", "b", "c"}[i%3], 10*i, 10*i+15)
-	}
-	h.get("a", 2000, 2001)
-	for i := range int64(10) {
-		h.put("c", 3000+i, 3001+i)
-	}
-	res := mustCheck(t, h.ops, Options{})
-	if res.Verdict != Illegal || !strings.Contains(res.Conflicts[0].Text, "only possible value was \"b\" or \"c\"") {
-		t.Fatalf("Check = %s %+v", res.Verdict, res.Conflicts)
-	}
-	if c := res.Conflicts[0]; c.At != 2001e6 || len(c.Ops) > 23 {
-		t.Errorf("%d operations, known at %d; want the read, who wrote what it found, and another, at its return",
-			len(c.Ops), c.At)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		// The values repeat, and a cas with an unknown outcome could have written "a" if its expected value had ever
+		// existed. No rule of conflictFinder explains this conflict, so it must be found by the search and then shrunk.
+		h := newTestHistory().cas("z", "a", "z", 0, 1).asUnknown()
+		for i := range int64(60) {
+			h.put([]string{"a", "b", "c"}[i%3], 10*i, 10*i+15)
+		}
+		h.get("a", 2000, 2001)
+		for i := range int64(10) {
+			h.put("c", 3000+i, 3001+i)
+		}
+		res := mustCheck(t, h.ops, Options{})
+		if res.Verdict != Illegal || !strings.Contains(res.Conflicts[0].Text, "only possible value was \"b\" or \"c\"") {
+			t.Fatalf("Check = %s %+v", res.Verdict, res.Conflicts)
+		}
+		if c := res.Conflicts[0]; c.At != 2001e6 || len(c.Ops) > 23 {
+			t.Errorf("%d operations, known at %d; want the read, who wrote what it found, and another, at its return",
+				len(c.Ops), c.At)
+		}
+	})
 }
 
 // The counterexample (Core) of every conflict must be illegal by itself, according to porcupine's search too.
 func TestCounterexamplesAreNotLinearizableByThemselves(t *testing.T) {
 	for _, tt := range conflictCases {
-		t.Run(tt.name, func(t *testing.T) {
+		runWithFrozenClock(t, tt.name, func(t *testing.T) {
 			res := mustCheck(t, tt.hist.ops, Options{})
 			if len(res.Conflicts) == 0 {
 				t.Fatal("no conflict")
@@ -613,7 +620,7 @@ func TestCounterexamplesContainNoUnneededOperations(t *testing.T) {
 		{"value written by five clients", same, 2},
 		{"rejected cas finds an overwritten value", newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).cas("c", "d", "a", 6, 7), 3},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		runWithFrozenClock(t, tt.name, func(t *testing.T) {
 			res := mustCheck(t, tt.hist.ops, Options{})
 			if len(res.Conflicts) != 1 || len(res.Conflicts[0].Core) != tt.want {
 				t.Fatalf("conflicts %+v, want one with a core of %d", res.Conflicts, tt.want)

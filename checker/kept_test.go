@@ -105,3 +105,78 @@ func TestStaleFinalReadIsNotReportedAsALostWrite(t *testing.T) {
 		t.Errorf("%+v, %v; want a stale read and no loss", found, err)
 	}
 }
+
+func TestWriteCountsAsReadBackOnlyIfTheReadProvesThatItWasKept(t *testing.T) {
+	h := newTestHistory
+	audit := func(hist *testHistory, v string) *testHistory { return hist.get(v, 30, 31).inAuditPhase() }
+	for _, tt := range []struct {
+		name           string
+		hist           *testHistory // the crashes last from 10 to 12 ms and from 40 to 42 ms
+		kept, survived int
+	}{
+		{"called as the crash ends", audit(h().put("a", 12, 13), "a"), 1, 1},
+		{"called after the crash", audit(h().put("a", 13, 14), "a"), 1, 0},
+		{"read returns as the crash begins", h().put("a", 0, 1).get("a", 9, 10).inAuditPhase(), 1, 0},
+		{"read returns during the crash", h().put("a", 0, 1).get("a", 9, 11).inAuditPhase(), 1, 1},
+		{"read after the second crash", h().put("a", 13, 14).get("a", 50, 51).inAuditPhase(), 1, 1},
+		{"read twice", audit(audit(h().put("a", 0, 1), "a"), "a"), 1, 1},
+		{"returns as the read is called", audit(h().put("a", 0, 30), "a"), 0, 0},
+		{"unknown outcome, times out during the read", audit(h().put("a", 0, 30).asUnknown(), "a"), 0, 1},
+		{"delete with unknown outcome", audit(h().deleteToAbsent(0, 1).asUnknown(), "-"), 0, 0},
+		{"overwritten by the same value", audit(h().put("a", 0, 1).put("a", 2, 3), "a"), 1, 1},
+		{"same value is written as the first returns", audit(h().put("a", 0, 2).put("a", 2, 3), "a"), 2, 2},
+		{"overwrite returns as the read is called", audit(h().put("a", 0, 1).put("b", 2, 30), "a"), 1, 1},
+		{"earlier write is in flight", audit(h().put("b", 0, 30).put("a", 1, 2), "a"), 1, 1},
+		{"two marked elements", audit(h().put("v", 0, 1).append("+a", 2, 3).append("+b", 4, 5), "v+a+b"), 3, 3},
+		{"marked element is a prefix of another", audit(h().append("+a", 2, 3).append("+ab", 4, 5), "+ab"), 1, 1},
+		{"unmarked elements", audit(h().append("a,", 0, 1).append("b,", 2, 3).append("c,", 4, 5), "a,c,"), 2, 2},
+		{"put is a prefix of the value", audit(h().put("a", 0, 3).put("ab", 2, 3), "ab"), 1, 1},
+		{"read is listed before the write", audit(h(), "a").put("a", 0, 1), 1, 1},
+	} {
+		d := durabilityCheck{crashes: []Crash{{10e6, 12e6}, {40e6, 42e6}}}
+		c := d.countWrites(splitByKey(tt.hist.ops)[0].ops)
+		if c.numReadBack != tt.kept || c.numSurvivedCrash != tt.survived {
+			t.Errorf("%s: %d kept and %d survived, want %d and %d", tt.name, c.numReadBack, c.numSurvivedCrash, tt.kept,
+				tt.survived)
+		}
+	}
+}
+
+func TestWriteCounterForgetsOverwrittenWrites(t *testing.T) {
+	if c := new(durabilityCheck).countWrites(keyInCallOrder(putsInTurn(100)).ops); len(c.live) > 3 {
+		t.Errorf("%d of 100 writes are remembered, want at most 3", len(c.live))
+	}
+}
+
+func TestConflictLabelsAreMadeToAgreeWithTheDurabilityCheck(t *testing.T) {
+	h := newTestHistory
+	final := func(hist *testHistory, v string) *testHistory { return hist.get(v, 8, 9).inFinalPhase() }
+	for _, tt := range []struct {
+		name        string
+		hist        *testHistory // also the conflict's counterexample
+		label, want string
+	}{
+		{"no reads that prove a loss", h().put("a", 0, 1), labelLostWrite, labelLostWrite},
+		{"write was kept", final(h().put("a", 0, 1), "a"), labelLostWrite, labelStale},
+		{"audit read shows no loss", h().put("a", 0, 1).get("a", 2, 3).inAuditPhase(), labelLostWrite, labelStale},
+		{"a later key has no reads", final(h(), "-").put("a", 0, 1).onKeyNamed("z"), labelLostWrite, labelStale},
+		{"append was kept", final(h().append("a", 0, 1), "a"), labelLostAppend, labelMissingAppend},
+		{"other anomaly", final(h().put("a", 0, 1), "a"), "phantom value", "phantom value"},
+		{"write was lost", final(h().put("a", 0, 1), "-"), labelLostWrite, labelLostWrite},
+		{
+			"writes were lost on two keys",
+			final(final(h().put("a", 0, 1), "-").put("a", 0, 1).onKeyNamed("z"), "-").onKeyNamed("z"),
+			labelLostWrite, labelLostWrite,
+		},
+		{"stale read precedes a loss at the end", final(h().put("a", 0, 1), "-"), labelStale, labelStale},
+		{"audit read shows a loss", h().append("a", 0, 1).get("-", 2, 3).inAuditPhase(), labelStale, labelLostAppend},
+	} {
+		var d durabilityCheck
+		d.addAll(t.Context(), tt.hist.ops)
+		conflicts := []Conflict{{Key: "k7", Label: tt.label, Core: tt.hist.ops}}
+		d.relabelConflicts(conflicts)
+		if got := conflicts[0].Label; got != tt.want {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}

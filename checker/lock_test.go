@@ -81,3 +81,54 @@ func (s *testHistory) acquire(client int, call, ret int64) *testHistory {
 func (s *testHistory) release(client int, call, ret int64) *testHistory {
 	return s.cas("held", "free", "held", call, ret).byClient(client, "")
 }
+
+func TestLockRuleComparesCompletedSwapsWithPossibleOnes(t *testing.T) {
+	free := func() *testHistory { return startingFrom("free") }
+	held := func() *testHistory { return free().acquire(1, 0, 1) }
+	checkRuleHeadings(t, (*conflictFinder).findLockViolation, []ruleCase{
+		{"release is called as the acquisition returns", held().acquire(2, 2, 3).release(1, 3, 4), nil},
+		{"acquisition is called as the release returns", free().release(1, 0, 1).acquire(2, 1, 2), nil},
+		{"rejected acquisition", held().cas("free", "held", "held", 2, 3), nil},
+		{"acquisition with unknown outcome", held().acquire(2, 2, 3).asUnknown().get("held", 4, 5), nil},
+		{"cas that expects an absent key", free().cas("-", "held", "-", 0, 1), nil},
+		{
+			"put by a client does not define the free value",
+			held().acquire(2, 2, 3).put("x", 4, 5).byClient(0, ""),
+			[]string{"lock held twice [2 3] at 3"},
+		},
+		{
+			"only the first violation is reported", held().acquire(2, 2, 3).acquire(3, 4, 5),
+			[]string{"lock held twice [2 3] at 3"},
+		},
+		{
+			"acquisitions that return together are all cited", held().acquire(2, 2, 5).acquire(3, 3, 5),
+			[]string{"lock held twice [2 3 4] at 5"},
+		},
+		{
+			"acquisitions return in reverse order", free().acquire(1, 0, 9).acquire(2, 1, 2),
+			[]string{"lock held twice [2 3] at 9"},
+		},
+		{
+			"holder that released at once is not cited", held().release(1, 1, 2).acquire(2, 3, 4).acquire(3, 5, 6),
+			[]string{"lock held twice [4 5] at 6"},
+		},
+		{
+			"holder acquired again after its release", held().release(1, 2, 3).acquire(1, 4, 5).acquire(2, 6, 7),
+			[]string{"lock held twice [4 5] at 7"},
+		},
+		{"holder acquires twice", held().acquire(1, 2, 3), []string{"lock held twice [2 3] at 3"}},
+		{
+			"no holder can be named", free().acquire(1, 0, 1).acquire(1, 2, 5).release(1, 5, 6).acquire(2, 3, 5), nil,
+		},
+		{
+			"only the first release of a free lock is reported", free().release(1, 0, 1).release(2, 2, 3),
+			[]string{"release of a free lock [2] at 1"},
+		},
+	})
+	checkRuleMessages(t, (*conflictFinder).findLockViolation, []ruleCase{
+		{"holders are named in return order", free().acquire(1, 0, 5).acquire(2, 1, 4).acquire(3, 2, 5), []string{
+			"lock held twice [2 3 4] at 5",
+			"cas#4 acquired the lock although it was held: cas#3 and cas#2 had acquired it, with no release since",
+		}},
+	})
+}

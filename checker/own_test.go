@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 // In these histories, a client calls its next operation at the timestamp at which its previous operation returned.
@@ -37,7 +38,7 @@ func TestCheckEnforcesEachClientsOperationOrderAtEqualTimestamps(t *testing.T) {
 		},
 		{"five clients each read the next client's write", fiveClients, Illegal, "have equal timestamps"},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		runWithFrozenClock(t, tt.name, func(t *testing.T) {
 			res := mustCheck(t, tt.hist.ops, Options{})
 			if res.Verdict != tt.want || referenceCheck(tt.hist.ops) != (tt.want == OK) {
 				t.Fatalf("Check = %s %v, want %s\n%s", res.Verdict, res.Conflicts, tt.want, formatHistory(tt.hist.ops))
@@ -52,24 +53,26 @@ func TestCheckEnforcesEachClientsOperationOrderAtEqualTimestamps(t *testing.T) {
 // The test keeps the random histories that are linearizable by their times, but not in each client's order. Check must
 // find each violation, and report a counterexample that is illegal by itself.
 func TestCheckRejectsHistoriesThatViolateOnlyPerClientOrder(t *testing.T) {
-	rng := rand.New(rand.NewPCG(testSeed(t), 61))
-	found := 0
-	for range scaledRounds(t, 4000) {
-		c := randomHistoryConfigs[rng.IntN(len(randomHistoryConfigs)-1)].config
-		// make most operations start at the instant at which the previous one returns
-		c.maxPause, c.maxDuration, c.clients = 0, 3, 4
-		ops, ok := generateHistory(rng, c, allBugs[rng.IntN(len(allBugs))])
-		if !ok || !referenceCheckByTime(ops) || referenceCheck(ops) {
-			continue
+	synctest.Test(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(testSeed(t), 61))
+		found := 0
+		for range scaledRounds(t, 4000) {
+			c := randomHistoryConfigs[rng.IntN(len(randomHistoryConfigs)-1)].config
+			// make most operations start at the instant at which the previous one returns
+			c.maxPause, c.maxDuration, c.clients = 0, 3, 4
+			ops, ok := generateHistory(rng, c, allBugs[rng.IntN(len(allBugs))])
+			if !ok || !referenceCheckByTime(ops) || referenceCheck(ops) {
+				continue
+			}
+			found++
+			res := mustCheck(t, ops, Options{Workers: 1})
+			if res.Verdict != Illegal {
+				t.Fatalf("Check = %s\n%s", res.Verdict, formatHistory(ops))
+			}
+			verifyConflicts(t, ops, res)
 		}
-		found++
-		res := mustCheck(t, ops, Options{Workers: 1})
-		if res.Verdict != Illegal {
-			t.Fatalf("Check = %s\n%s", res.Verdict, formatHistory(ops))
+		if found < 5 {
+			t.Errorf("only %d histories were of that kind", found)
 		}
-		verifyConflicts(t, ops, res)
-	}
-	if found < 5 {
-		t.Errorf("only %d histories were of that kind", found)
-	}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"brownout/internal/history"
@@ -95,14 +96,16 @@ func TestMinimizeKeepsOnlyRequiredOperations(t *testing.T) {
 // Two operations wrote the value that a stale read found. The writer that the conflict does not name must be dropped,
 // whether it is the first or the second.
 func TestDroppingDuplicateWritesKeepsTheWriteThatTheViolationCites(t *testing.T) {
-	ops := splitByKey(newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).ops)[0].ops
-	for _, named := range []int64{1, 2} {
-		got := opIDs(dropRedundantWriters(slices.Clone(ops), []int64{named, 4},
-			newCheckBudget(t.Context(), Options{Budget: time.Minute, Memory: 1 << 40})))
-		if want := []int64{named, 3, 4}; !slices.Equal(got, want) {
-			t.Errorf("of a core that names %d are left %v, want %v", named, got, want)
+	synctest.Test(t, func(t *testing.T) {
+		ops := splitByKey(newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).ops)[0].ops
+		for _, named := range []int64{1, 2} {
+			got := opIDs(dropRedundantWriters(slices.Clone(ops), []int64{named, 4},
+				newCheckBudget(t.Context(), Options{Budget: time.Minute, Memory: 1 << 40})))
+			if want := []int64{named, 3, 4}; !slices.Equal(got, want) {
+				t.Errorf("of a core that names %d are left %v, want %v", named, got, want)
+			}
 		}
-	}
+	})
 }
 
 // The times in this test are in ms.
@@ -199,40 +202,103 @@ func TestDescribeOpPrintsWrittenExpectedAndFoundValues(t *testing.T) {
 	}
 }
 
-// A violation that only a search can prove must be reported with few operations. If many remain, the text only needs to
-// name the read that found an impossible value.
+// A violation that only a search can prove must be reported with few operations. If many remain, the text only names
+// the read that found an impossible value.
 func TestShrunkCounterexampleMessageListsFewOperations(t *testing.T) {
 	few := newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7)
 	for i := range int64(20) {
 		few.get("b", 10+2*i, 11+2*i)
 	}
 	few.get("a", 60, 61)
-	many := newTestHistory() // 12 concurrent puts of "a" cannot explain 13 reads of "a" that each follow a put of "b"
-	for range 12 {
+	many := newTestHistory() // 4 concurrent puts of "a" cannot explain 5 reads of "a" that each follow a put of "b"
+	for range 4 {
 		many.put("a", 0, 100)
 	}
-	for i := range int64(13) {
+	for i := range int64(5) {
 		many.put("b", 1+8*i, 2+8*i).get("a", 3+8*i, 4+8*i)
 	}
 	for _, tt := range []struct {
-		name   string
-		hist   *testHistory
-		maxOps int
-		list   bool
-	}{{"few", few, 5, true}, {"many", many, 40, false}} {
-		c := splitByKey(tt.hist.ops)[0]
-		sortOps(c.ops)
-		got, _ := shrinkCounterexample(&c, segment{ops: c.ops}, newCheckBudget(t.Context(), Options{}.withDefaults()))
-		if len(got.Ops) == 0 || len(got.Ops) > tt.maxOps {
-			t.Errorf("%s: %d operations are told of, want 1..%d: %s", tt.name, len(got.Ops), tt.maxOps, got.Text)
+		name        string
+		hist        *testHistory
+		ops, listed int
+	}{{"few", few, 4, 4}, {"many", many, 13, 0}} {
+		runWithFrozenClock(t, tt.name, func(t *testing.T) {
+			k := keyInCallOrder(tt.hist)
+			got, done := shrinkCounterexample(k, segment{ops: k.ops}, defaultBudget(t))
+			if !done || len(got.Ops) != tt.ops {
+				t.Errorf("operations %v, done %t; want %d operations", got.Ops, done, tt.ops)
+			}
+			_, list, diagnosed := strings.Cut(got.Text, `found "a", but the only possible value was "b"`)
+			if !diagnosed || strings.Count(list, "client ") != tt.listed {
+				t.Errorf("want a diagnosis and %d listed operations: %s", tt.listed, got.Text)
+			}
+		})
+	}
+}
+
+func TestCounterexampleStartsFromTheInitialValueUnlessADeleteMayHaveRemovedIt(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		hist          *testHistory
+		segment, want string // the state at the start of the segment, and the state to report
+	}{
+		{"no initial value", newTestHistory().put("a", 0, 1).byClient(0, ""), "-", "-"},
+		{"initial value", startingFrom("s"), "-", "s"},
+		{"later segment", startingFrom("s"), "a", "a"},
+		{"delete", startingFrom("s").deleteToAbsent(0, 1), "-", "-"},
+	} {
+		got := keyInCallOrder(tt.hist).initialState(parseOptionalValue(tt.segment))
+		if !equalValues(got, parseOptionalValue(tt.want)) {
+			t.Errorf("%s: %s, want %s", tt.name, quoteValue(got), tt.want)
 		}
-		listed, diagnosed := strings.Count(got.Text, "; ")+
-			1, strings.Contains(got.Text, `found "a", but the only possible value was "b"`)
-		// On a busy host the diagnosis can time out, and the text then lists the operations instead.
-		more := strings.Contains(got.Text, fmt.Sprintf("; and %d more", len(got.Ops)-8))
-		if (tt.list && (!diagnosed || listed != len(got.Ops))) ||
-			(!tt.list && !(diagnosed && listed == 1) && !(more && listed == 9)) {
-			t.Errorf("%s: %d told of %d: %s", tt.name, listed, len(got.Ops), got.Text)
+	}
+}
+
+func TestUnshrunkConflictListsTheRecordedOperations(t *testing.T) {
+	h := newTestHistory().cas("-", "a", "-", 0, 5).get("-", 2, 3).put("u", 4, 9).asUnknown()
+	k := keyInCallOrder(h)
+	relaxed := slices.Clone(k.ops)
+	relaxed[0].Op = new(h.ops[0])
+	relaxToPut(relaxed[0].Op)
+	c := defaultBudget(t).unshrunkConflict(k, blockResult{counterexample: relaxed})
+	want := "not linearizable [1 2 3] at 5: k7: starting from absent, no order of these operations explains " +
+		`their results: cas#1 absent→"a" found absent; get#2 found absent; put#3 "u"`
+	if got := conflictHeading(c) + ": " + h.withTinyNames(c.Text); got != want {
+		t.Errorf("%s\nwant %s", got, want)
+	}
+}
+
+// slowNames takes a second to name an operation.
+type slowNames struct{}
+
+func (slowNames) Name(*Operation) string {
+	time.Sleep(time.Second)
+	return "operation"
+}
+
+func TestShrinkingIsChargedToTheTimeForExplanations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := keyInCallOrder(newTestHistory().append("a", 0, 1).get("-", 2, 3))
+		l := newCheckBudget(t.Context(), Options{Names: slowNames{}, Explain: time.Minute}.withDefaults())
+		_, done := shrinkCounterexample(k, segment{ops: k.ops}, l)
+		// Naming two operations exceeds the second that one counterexample may take.
+		if left := time.Duration(l.explainTimeLeft.Load()); left != 58*time.Second || done {
+			t.Errorf("%s left, done = %t; want 58s, and not done", left, done)
 		}
+	})
+}
+
+func TestCounterexampleIsNotShrunkAfterTheDeadline(t *testing.T) {
+	k := keyInCallOrder(newTestHistory().append("a", 0, 1).get("-", 2, 3).get("a", 4, 5))
+	c, done := shrinkCounterexample(k, segment{ops: k.ops}, expiredBudget(t))
+	if got, want := conflictHeading(c), "not linearizable [1 2 3] at 5"; got != want || done {
+		t.Errorf("%s, done = %t; want %s, and not done", got, done, want)
+	}
+}
+
+func TestRemovingAWriteFollowsDependenciesInAnyOrder(t *testing.T) {
+	ops := keyInCallOrder(newTestHistory().get("b", 0, 9).cas("a", "b", "a", 1, 9).put("a", 2, 3).put("c", 4, 5)).ops
+	if got := opIDs(removeWithDependents(ops, 2, 3, newValueIndex(ops))); !slices.Equal(got, []int64{4}) {
+		t.Errorf("%v are left, want only the unrelated put", got)
 	}
 }

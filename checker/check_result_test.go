@@ -1,0 +1,338 @@
+package checker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/history"
+)
+
+// expiredBudget returns the limits of a check whose deadline has passed.
+func expiredBudget(t *testing.T) *checkBudget {
+	l := defaultBudget(t)
+	l.deadline = time.Now().Add(-time.Second)
+	return l
+}
+
+// canceledCheckContext returns a context that has already ended.
+func canceledCheckContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	return ctx
+}
+
+func TestOptionsThatAreNotPositiveGetTheirDefaults(t *testing.T) {
+	defaults := Options{Budget: 2 * time.Minute, Workers: runtime.GOMAXPROCS(0), Keys: 20, Explain: 5 * time.Second}
+	smallest := Options{Budget: 1, Memory: 1, Workers: 1, Keys: 1, Explain: 1}
+	for given, want := range map[Options]Options{
+		{}: defaults,
+		{Budget: -1, Memory: -1, Workers: -1, Keys: -1, Explain: -1}: defaults,
+		smallest: smallest,
+	} {
+		if got := given.withDefaults(); got != want {
+			t.Errorf("%+v: got %+v, want %+v", given, got, want)
+		}
+	}
+}
+
+func TestValidateNamesTheOperationThatBreaksARule(t *testing.T) {
+	// pair returns two consecutive puts of client 1, after a change to the second.
+	pair := func(change func(*history.Op)) []history.Op {
+		ops := newTestHistory().put("a", 0, 2).put("b", 3, 4).byClient(1, "").ops
+		change(&ops[1])
+		return ops
+	}
+	sparse := func(h *testHistory) *testHistory { return h.byClient(minSparseClient, "") }
+	for _, tt := range []struct {
+		name string
+		ops  []history.Op
+		want string
+	}{
+		{"key-value operation with data", pair(func(o *history.Op) { o.Data = "{}" }), "<nil>"},
+		{"unknown kind without data", pair(func(o *history.Op) { o.Kind = "other" }), "<nil>"},
+		{
+			"duplicate ID", pair(func(o *history.Op) { o.ID = 1 }),
+			"history: operation 1 (position 2): duplicate id, first used at position 1",
+		},
+		{
+			"other workload",
+			pair(func(o *history.Op) {
+				o.Kind = "other"
+				o.Data = "{}"
+			}),
+			`history: operation 2 (position 2): "other" is not a key-value operation; use the checker of its workload`,
+		},
+		{
+			"overlap of a client with a large number", sparse(sparse(newTestHistory().put("a", 0, 2)).put("b", 1, 3)).ops,
+			"history: operation 2 (position 2): client 1048576 called it while its operation 1 was in flight",
+		},
+		{
+			"overlap listed in reverse, with another client between",
+			newTestHistory().put("a", 2, 3).put("b", 1, 9).put("c", 0, 4).byClient(1, "").ops,
+			"history: operation 1 (position 1): client 1 called it while its operation 3 was in flight",
+		},
+		{
+			"instant operation listed after the next one",
+			newTestHistory().put("a", 2, 3).put("b", 2, 2).byClient(1, "").ops, "<nil>",
+		},
+	} {
+		if got := fmt.Sprint(Validate(tt.ops)); got != tt.want {
+			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestFastValidatorAcceptsEachIDExactlyOnce(t *testing.T) {
+	const idsPerPage = 64 * bitmapWordsPerPage
+	ids := []int64{0, 1, 2, 63, 64, 65, 128, idsPerPage, idsPerPage + 1, idsPerPage - 1, 2 * idsPerPage, 3}
+	r := newFastValidator(nil)
+	for _, want := range []bool{true, false} {
+		for _, id := range ids {
+			if got := r.accept(&history.Op{ID: id, Outcome: history.OK}); got != want {
+				t.Errorf("ID %d: accepted = %t, want %t", id, got, want)
+			}
+		}
+	}
+}
+
+// The validator may use 17 pages for the IDs, and one more for each 4096 operations.
+func TestFastValidatorLimitsItsPagesByTheNumberOfOperations(t *testing.T) {
+	for ops, want := range map[int]int64{0: 17, 4095: 17, 4096: 18} {
+		r := newFastValidator(nil)
+		r.opCount = ops
+		pages := int64(0)
+		for pages < 30 && r.accept(&history.Op{ID: pages * 64 * bitmapWordsPerPage, Outcome: history.OK}) {
+			pages++
+		}
+		if pages != want {
+			t.Errorf("%d operations: %d pages, want %d", ops, pages, want)
+		}
+	}
+}
+
+func TestValidationFindsClientsThatCallAsTheirLastOperationReturns(t *testing.T) {
+	h := newTestHistory().get("-", 0, 1).get("-", 0, 1).get("-", 1, 2).byClient(1, "").get("-", 2, 3).byClient(2, "")
+	_, got, err := new(Result).validateAndSplit(h.ops)
+	if err != nil || got.allClients || !cmp.Equal(got.clients, map[int]bool{1: true}) {
+		t.Errorf("in order: %+v, %v; want client 1", got, err)
+	}
+	slices.Reverse(h.ops)
+	if _, got, err = new(Result).validateAndSplit(h.ops); err != nil || !got.allClients {
+		t.Errorf("in reverse: %+v, %v; want all clients", got, err)
+	}
+}
+
+func TestSplitByKeyKeepsOperationsThatMayHaveTakenEffect(t *testing.T) {
+	h := newTestHistory().append("a", 0, 1).rejectedCAS("x", 0, 1).onKeyNamed("a").put("b", 2, 3).asUnknown().
+		get("a", 4, 5).asUnknown().put("c", 6, 7).asFailed().get("-", 8, 9).onKeyNamed("a").get("a", 8, 9)
+	var got []string
+	for _, k := range splitByKey(h.ops) {
+		got = append(got, fmt.Sprintf("%s: %v, %d failed, %d writes, appends %t, blind cas %t", k.key, opIDs(k.ops),
+			len(k.failedOps), k.numWrites, k.hasAppends, k.hasCASWithoutResult))
+	}
+	want := []string{
+		"a: [2 6], 0 failed, 0 writes, appends false, blind cas true",
+		"k7: [1 3 7], 1 failed, 2 writes, appends true, blind cas false",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("keys are %q, want %q", got, want)
+	}
+}
+
+func TestOperationsSortByCallThenReturnThenID(t *testing.T) {
+	ops := splitByKey(newTestHistory().get("-", 1, 2).get("-", 0, 5).get("-", 0, 5).get("-", 0, 3).ops)[0].ops
+	slices.Reverse(ops)
+	sortOps(ops)
+	if got, want := opIDs(ops), []int64{4, 2, 3, 1}; !slices.Equal(got, want) {
+		t.Errorf("order is %v, want %v", got, want)
+	}
+}
+
+func TestResultTakesTheWorstVerdictAndTheClearestConflicts(t *testing.T) {
+	b := resultBuilder{res: Result{Verdict: OK, Engine: "blocks"}, maxConflicts: 3}
+	b.add("ok", &keyResult{
+		verdict: OK, withoutSearch: true, busyTime: 1, prunedWrites: 2, boundedWrites: 3, numSegments: 4,
+		longestSegmentOps: 5,
+	})
+	want := Result{
+		Verdict: OK, Engine: "blocks", Keys: 1, CPU: 1, Counts: Counts{Pruned: 2, Bounded: 3, Pieces: 4, Longest: 5},
+	}
+	compare := func(step string) {
+		t.Helper()
+		if diff := cmp.Diff(want, b.result()); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", step, diff)
+		}
+	}
+	compare("one linearizable key")
+
+	b.add("u2", &keyResult{verdict: Unknown, undecidedReason: "slow", busyTime: 1, numSegments: 1, longestSegmentOps: 2})
+	want.Verdict = Unknown
+	want.Engine = "porcupine"
+	want.Keys = 2
+	want.CPU = 2
+	want.Counts.Pieces = 5
+	want.Why = "1 of 2 keys undecided; key u2: slow"
+	compare("an undecided key")
+
+	b.add("u1", &keyResult{verdict: Unknown, undecidedReason: "large"})
+	b.add("u3", &keyResult{verdict: Unknown, undecidedReason: "slow"})
+	want.Keys = 4
+	want.Why = "3 of 4 keys undecided; key u1: large"
+	compare("more undecided keys")
+
+	conflicts := []Conflict{
+		{Key: "c", Label: labelLostWrite, At: 5, More: 2},
+		{Key: "a", Label: labelLostWrite, At: 6},
+		{Key: "d", Label: labelLostWrite, At: 6},
+		{Key: "b", Label: labelStale, At: 1},
+	}
+	for _, i := range []int{3, 1, 2, 0} {
+		b.add(conflicts[i].Key, &keyResult{verdict: Illegal, conflict: conflicts[i]})
+	}
+	want.Verdict = Illegal
+	want.Keys = 8
+	want.Why = "3 of 8 keys undecided; key u1: large"
+	want.Illegal = 4
+	want.Found = 6
+	want.Conflicts = conflicts[:3]
+	compare("illegal keys")
+}
+
+func TestChecksGiveNoResultAfterTheContextHasEnded(t *testing.T) {
+	ctx := canceledCheckContext(t)
+	h := newTestHistory().put("a", 0, 1).get("-", 2, 3).inFinalPhase()
+	mode := func(*history.Op) string { return "all" }
+	for name, run := range map[string]func() (any, error){
+		"Check":             func() (any, error) { return Check(ctx, h.ops, Options{}) },
+		"DurabilityContext": func() (any, error) { return DurabilityContext(ctx, h.ops) },
+		"LevelsContext":     func() (any, error) { return LevelsContext(ctx, h.ops, mode) },
+		"Survey.Check":      func() (any, error) { return keyValueHolding(t, h).Check(ctx, Options{}) },
+		"Survey.Levels":     func() (any, error) { return keyValueHolding(t, h).Levels(ctx, mode) },
+		"Survey.Check with an initial value": func() (any, error) {
+			return keyValueHolding(t, startingFrom("s")).Check(ctx, Options{})
+		},
+	} {
+		if res, err := run(); !errors.Is(err, context.Canceled) {
+			t.Errorf("%s = %+v, %v; want the context's error", name, res, err)
+		}
+	}
+}
+
+// twoSegments returns a history with repeated values that is cut into segments of minSegmentOps and 2 operations. Its
+// last two puts write "a".
+func twoSegments() *testHistory {
+	return putsInTurn(minSegmentOps).put("a", 100, 101).put("a", 102, 103)
+}
+
+func TestKeyResultReportsHowTheKeyWasDecided(t *testing.T) {
+	h := newTestHistory
+	withUnknownWrites := func() *testHistory {
+		return h().put("u", 0, 1).asUnknown().put("v", 0, 1).asUnknown().put("w", 0, 1).asUnknown().get("u", 2, 3)
+	}
+	for _, tt := range []struct {
+		name string
+		hist *testHistory
+		want keyResult
+		core int // the number of operations in the counterexample
+	}{
+		{"unique values", withUnknownWrites(), keyResult{
+			verdict: OK, withoutSearch: true, uniqueValues: true, prunedWrites: 2, boundedWrites: 1, numSegments: 1,
+			longestSegmentOps: 4,
+		}, 0},
+		{
+			"a rule explains the violation", withUnknownWrites().get("-", 4, 5),
+			keyResult{verdict: Illegal, withoutSearch: true, prunedWrites: 2, boundedWrites: 1},
+			3,
+		},
+		{
+			"no rule explains a violation among unique values", unexplainedViolation(),
+			keyResult{verdict: Illegal, withoutSearch: true, boundedWrites: 1, numSegments: 1, longestSegmentOps: 4},
+			4,
+		},
+		{
+			"repeated values", twoSegments(),
+			keyResult{verdict: OK, withoutSearch: true, numSegments: 2, longestSegmentOps: minSegmentOps},
+			0,
+		},
+		{
+			"violation in the second segment", twoSegments().cas("a", "b", "a", 200, 203).cas("a", "b", "a", 201, 204),
+			keyResult{verdict: Illegal, withoutSearch: true, numSegments: 2, longestSegmentOps: minSegmentOps},
+			4,
+		},
+		{
+			"empty elements need a search", h().append("", 0, 1).append("a", 2, 3).get("a", 4, 5),
+			keyResult{verdict: OK, numSegments: 1, longestSegmentOps: 3},
+			0,
+		},
+	} {
+		runWithFrozenClock(t, tt.name, func(t *testing.T) {
+			got := checkKeyByTimes(&splitByKey(tt.hist.ops)[0], defaultBudget(t))
+			if len(got.conflict.Core) != tt.core {
+				t.Errorf("%d operations in the counterexample, want %d: %s", len(got.conflict.Core), tt.core,
+					got.conflict.Text)
+			}
+			got.conflict = Conflict{}
+			if diff := cmp.Diff(tt.want, got, cmp.AllowUnexported(keyResult{})); diff != "" {
+				t.Errorf("(-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+// unexplainedViolation returns a history with unique values that no rule of a conflictFinder explains. The read misses
+// an append, which cannot precede the swap with an unknown outcome either.
+func unexplainedViolation() *testHistory {
+	return newTestHistory().cas("-", "a", "-", 0, 9).cas("a", "b", "a", 9, 10).asUnknown().append("x", 25, 35).
+		get("b", 51, 52)
+}
+
+func TestKeyIsUndecidedIfItsSearchHasNoTime(t *testing.T) {
+	h := newTestHistory().append("", 0, 1).put("a", 1, 2) // an empty element leaves only the search
+	for i := range int64(2 * minSegmentOps) {
+		h.put("a", 10+2*i, 11+2*i)
+	}
+	got := checkKeyByTimes(keyInCallOrder(h), expiredBudget(t))
+	const want = "time budget exceeded at 48 operations, up to 2 concurrent"
+	if got.verdict != Unknown || got.undecidedReason != want || got.numSegments != 1 {
+		t.Errorf("%s after %d segments: %s; want unknown after the first: %s", got.verdict, got.numSegments,
+			got.undecidedReason, want)
+	}
+}
+
+func TestViolationIsReportedUnshrunkIfThereIsNoTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := unexplainedViolation()
+		shrunk := checkKeyByTimes(keyInCallOrder(h), defaultBudget(t))
+		if got, want := conflictHeading(shrunk.conflict), "not linearizable [1 2 3 4] at 52"; got != want {
+			t.Errorf("with time: %s, want %s", got, want)
+		}
+		k := keyInCallOrder(h)
+		want := defaultBudget(t).unshrunkConflict(k, decideByBlocks(k, false))
+		got := checkKeyByTimes(k, expiredBudget(t))
+		if got.verdict != Illegal || got.conflict.Text != want.Text || !slices.Equal(got.conflict.Ops, want.Ops) {
+			t.Errorf("without time: %s, %+v; want %+v", got.verdict, got.conflict, want)
+		}
+	})
+}
+
+func TestOperationsThatTouchCountAsConcurrent(t *testing.T) {
+	h := newTestHistory
+	for want, hist := range []*testHistory{
+		h().get("-", 0, 1).asUnknown(),
+		h().put("a", 0, 1).put("b", 2, 3),
+		h().put("a", 0, 2).put("b", 2, 3).put("c", 4, 5),
+		h().put("a", 0, 1).asUnknown().put("b", 2, 5).put("c", 3, 4).put("d", 6, 7),
+	} {
+		if got := maxConcurrency(keyInCallOrder(hist).ops); got != want {
+			t.Errorf("maxConcurrency = %d, want %d\n%s", got, want, formatHistory(hist.ops))
+		}
+	}
+}

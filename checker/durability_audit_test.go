@@ -1,0 +1,184 @@
+package checker
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/history"
+)
+
+// lossSummary returns the verdict of a durability check and the IDs of the lost writes, such as "lost [2]".
+func lossSummary(d DurabilityResult) string {
+	var ids []int64
+	for _, w := range d.Lost {
+		ids = append(ids, w.Op)
+	}
+	slices.Sort(ids)
+	return fmt.Sprint(d.Verdict, " ", ids)
+}
+
+// longKeyDurability checks the only key of a history as if it were too long to load, two operations at a time.
+func longKeyDurability(t *testing.T, h *testHistory) DurabilityResult {
+	var d durabilityCheck
+	d.addLongKey(t.Context(), keyValueHolding(t, h).store.Parts(1)[0], 2)
+	return d.result()
+}
+
+func TestLossIsFoundAlikeInShortAndLongKeys(t *testing.T) {
+	h := newTestHistory
+	two := func() *testHistory { return h().put("a", 0, 1).put("b", 2, 3) }
+	final := func(hist *testHistory, v string) *testHistory { return hist.get(v, 90, 91).inFinalPhase() }
+	unknown := func() *testHistory { return h().put("u", 0, 1).asUnknown() }
+	for _, tt := range []struct {
+		name string
+		hist *testHistory
+		want string
+	}{
+		{"kept", final(two(), "b"), "ok []"},
+		{"missed by two final reads", final(final(two(), "a"), "a"), "lost [2]"},
+		{"missed by one final read", final(two(), "a").get("b", 92, 93).inFinalPhase(), "lost [2]"},
+		{"called as the final value's write returned", final(h().put("a", 0, 2).put("b", 2, 3), "a"), "ok []"},
+		{"final value was written again", final(two().put("a", 4, 5), "a"), "ok []"},
+		{"second write of the final value failed", final(two().put("a", 4, 5).asFailed(), "a"), "lost [2]"},
+		{"rejected cas offered the final value", final(two().cas("x", "a", "b", 4, 5), "a"), "lost [2]"},
+		{"deleted", final(two().deleteToAbsent(4, 5), "-"), "ok []"},
+		{"absent", final(two(), "-"), "lost [1 2]"},
+		{"unwritten final value", final(two(), "z"), "unknown []"},
+		{"unwritten final value without acknowledged writes", final(unknown(), "z"), "ok []"},
+		{"no final read", two(), "unknown []"},
+		{"only an audit read", two().get("b", 4, 5).inAuditPhase(), "unknown []"},
+		{"only an audit read, which shows a loss", two().get("a", 4, 5).inAuditPhase(), "lost [2]"},
+		{"only an audit read and no writes", h().get("-", 4, 5).inAuditPhase(), "ok []"},
+		{"unwritten audit value", final(two().get("z", 4, 5).inAuditPhase(), "b"), "ok []"},
+		{"audit read is only stale", final(two().get("a", 4, 5).inAuditPhase(), "b"), "ok []"},
+		{
+			"write is read as the audit read returns",
+			final(two().get("a", 4, 5).inAuditPhase().get("b", 5, 6).inAuditPhase().put("c", 7, 8), "c"), "lost [2]",
+		},
+		{
+			"audit read misses a delete",
+			final(h().put("a", 0, 1).deleteToAbsent(2, 3).get("a", 4, 5).inAuditPhase().put("c", 7, 8), "c"), "lost [2]",
+		},
+		{"unacknowledged write may be the last", final(unknown().put("b", 4, 5), "u"), "ok []"},
+		{"unacknowledged write was read before", final(unknown().get("u", 2, 3).put("b", 4, 5), "u"), "lost [3]"},
+		{
+			"first read of an unacknowledged write counts",
+			final(unknown().get("-", 1, 2).get("u", 2, 3).put("b", 4, 5).get("u", 6, 7), "u"), "lost [4]",
+		},
+		{
+			"unacknowledged value has two writers",
+			final(unknown().put("u", 0, 1).asUnknown().get("u", 2, 3).put("b", 4, 5), "u"), "ok []",
+		},
+		{
+			"unacknowledged write is read before its call",
+			final(h().get("u", 0, 1).put("b", 2, 3).put("u", 4, 5).asUnknown(), "u"), "ok []",
+		},
+		{"acknowledged write was read early", final(h().put("a", 0, 9).get("a", 1, 2).put("b", 3, 4), "a"), "ok []"},
+		{
+			"part of a base value is read", final(h().put("uv", 0, 1).asUnknown().get("u", 2, 3).put("b", 4, 5), "uv"),
+			"ok []",
+		},
+	} {
+		if got := lossSummary(Durability(tt.hist.ops)); got != tt.want {
+			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
+		}
+		if got := lossSummary(longKeyDurability(t, tt.hist)); got != tt.want {
+			t.Errorf("%s, as a long key: %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+// auditsWithOneLoss returns n rounds of a put and an audit read, and a last put with its final read. The audit read of
+// round bad, counted from 1, misses its put, whose ID is 2*bad.
+func auditsWithOneLoss(n, bad int64) *testHistory {
+	h := newTestHistory().put("v0", 0, 1)
+	for i := int64(1); i <= n; i++ {
+		found := i
+		if i == bad {
+			found--
+		}
+		h.put(fmt.Sprint("v", i), 4*i, 4*i+1).get(fmt.Sprint("v", found), 4*i+2, 4*i+3).inAuditPhase()
+	}
+	return h.put("last", 900, 901).get("last", 902, 903).inFinalPhase()
+}
+
+func TestOnlyTheFirstAndTheLastAuditReadsAreCompared(t *testing.T) {
+	const rounds = 2*maxAuditReads + 2
+	for bad, want := range map[int64]Verdict{
+		maxAuditReads: Lost, maxAuditReads + 1: OK, maxAuditReads + 2: OK, maxAuditReads + 3: Lost,
+	} {
+		if got := Durability(auditsWithOneLoss(rounds, bad).ops).Verdict; got != want {
+			t.Errorf("loss in round %d of %d: %s, want %s", bad, rounds, got, want)
+		}
+	}
+}
+
+func TestLongKeyComparesItsLastAuditReadsAndEveryFinalRead(t *testing.T) {
+	// The final read takes one of the places.
+	for bad, want := range map[int64]Verdict{1: OK, 2: Lost} {
+		if got := longKeyDurability(t, auditsWithOneLoss(maxAuditReads, bad)).Verdict; got != want {
+			t.Errorf("loss in round %d: %s, want %s", bad, got, want)
+		}
+	}
+	h := newTestHistory().put("a", 0, 1).get("-", 2, 3).inFinalPhase()
+	for range maxAuditReads {
+		h.get("a", 4, 5).inFinalPhase()
+	}
+	if got := longKeyDurability(t, h).Verdict; got != Lost {
+		t.Errorf("loss in the first of many final reads: %s, want lost", got)
+	}
+}
+
+func TestUnacknowledgedWriteMayVanishIfStaleReadsAreAllowed(t *testing.T) {
+	h := newTestHistory().put("u", 0, 1).asUnknown().get("u", 2, 3).put("a", 4, 5).get("-", 6, 7).inFinalPhase()
+	for allowed, want := range map[bool]string{false: "lost [1 3]", true: "lost [3]"} {
+		d := durabilityCheck{staleReadsAllowed: allowed}
+		d.addAll(t.Context(), h.ops)
+		if got := lossSummary(d.result()); got != want {
+			t.Errorf("stale reads allowed = %t: %s, want %s", allowed, got, want)
+		}
+	}
+}
+
+func TestLostWriteIsDescribedInFullAndInBrief(t *testing.T) {
+	h := newTestHistory().put("x", 1, 2).append("a", 3, 4).asUnknown().get("xa", 5, 6).append("b", 7, 8).
+		get("xb", 9, 10).inFinalPhase()
+	const found = ` found "xb", which starts with the earlier write "x"`
+	want := []LostWrite{{
+		Op: 2, Key: "k7",
+		Text: `k7: "a" of client 2's append (op 2, n2, 0.003000 to unknown) was returned by a read, ` +
+			"but client 5's get (op 5, n5, 0.009000 to 0.010000 s)" + found,
+		Brief: `k7: "a" of append 2 (n2, 0.003000s) was returned by a read, but get 5 (n5, 0.009000s)` + found,
+	}}
+	if diff := cmp.Diff(want, Durability(h.ops).Lost); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestLossOnALateKeyIsOnlyCountedOnceTheListIsFull(t *testing.T) {
+	d := durabilityCheck{res: DurabilityResult{Lost: make([]LostWrite, maxListedLostWrites), Unlisted: 1}}
+	d.res.Lost[maxListedLostWrites-1].Key = "m"
+	for _, tt := range []struct {
+		key              string
+		listed, unlisted int
+	}{{"z", maxListedLostWrites, 2}, {"m", maxListedLostWrites, 3}, {"a", maxListedLostWrites + 1, 3}} {
+		x := &op{Op: &history.Op{Key: tt.key, Kind: history.Delete}}
+		d.recordLosses([]*op{x}, x, parsedValue{}, map[int64]bool{})
+		if len(d.res.Lost) != tt.listed || d.res.Unlisted != tt.unlisted {
+			t.Errorf("after %+v: %d listed, %d unlisted", tt, len(d.res.Lost), d.res.Unlisted)
+		}
+	}
+}
+
+func TestUndecidedDurabilityNamesTheKeysThatSortFirst(t *testing.T) {
+	var l keyList
+	for _, key := range []string{"g", "c", "a", "f", "e", "b", "d"} {
+		l.add(key)
+	}
+	if got, want := l.String(), "[a b c d e] and 2 more"; got != want {
+		t.Errorf("keys are %s, want %s", got, want)
+	}
+}

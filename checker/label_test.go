@@ -1,0 +1,85 @@
+package checker
+
+import "testing"
+
+// In each history, operation 1 writes a version, operation 2 replaces it, and operation 3 observes the old version.
+func TestLateObservationIsLabeledByWhatBecameOfTheNewerWrite(t *testing.T) {
+	old := func() *testHistory { return newTestHistory().put("a", 0, 2) }
+	overwritten := func() *testHistory { return old().put("b", 3, 4).get("a", 10, 11) }
+	tombstone := func() *testHistory { return old().del("t", 3, 4).get("a", 10, 12).onNode("n") }
+	// The put at the end may have overwritten the delete, so the delete does not count as lost.
+	deleted := func() *testHistory { return old().deleteToAbsent(3, 4).get("a", 10, 12).onNode("n").put("z", 30, 31) }
+	const resurrected = "resurrected value"
+	for _, tt := range []struct {
+		name string
+		hist *testHistory
+		want string
+	}{
+		{"never seen", overwritten(), labelLostWrite},
+		{"seen later", overwritten().get("b", 12, 13), labelStale},
+		{"seen as it returned", overwritten().get("b", 4, 5), labelStale},
+		{"seen only while in flight", overwritten().get("b", 3, 5), labelLostWrite},
+		{"may be overwritten", overwritten().put("c", 4, 5), labelStale},
+		{"another write began before it returned", overwritten().put("c", 3, 5), labelLostWrite},
+		{"instant write is never seen", old().put("b", 3, 3).get("a", 10, 11), labelLostWrite},
+		{"called as the old write returned", old().put("b", 2, 4).get("a", 10, 11), labelStale},
+		{
+			"missed by a final read after it was seen", overwritten().get("b", 5, 6).get("a", 20, 21).inFinalPhase(),
+			labelLostWrite,
+		},
+		{
+			"final read is the observer, and only a read dates the old version",
+			newTestHistory().put("a", 0, 9).put("b", 3, 4).get("a", 10, 11).inFinalPhase().get("a", 1, 2).get("b", 5, 6),
+			labelLostWrite,
+		},
+		{
+			"later swap is applied to the old version", overwritten().cas("a", "c", "a", 12, 13), labelLostWrite,
+		},
+		{"concurrent swap is applied to the old version", overwritten().cas("a", "c", "a", 4, 13), labelStale},
+		{
+			"later swap, but the writes touch", old().put("b", 2, 4).get("a", 10, 11).cas("a", "c", "a", 12, 13),
+			labelStale,
+		},
+		{"observer swaps", old().put("b", 3, 4).cas("a", "c", "a", 10, 11), "lost update"},
+		{"observer is a rejected cas", old().put("b", 3, 4).cas("x", "c", "a", 10, 11).get("b", 12, 13), labelStale},
+		{"only a read proves the newer write", old().put("b", 3, 20).get("a", 10, 11).get("b", 4, 5), labelNonMonotonic},
+		{
+			"unacknowledged write is missed by a swap and a final read",
+			old().put("b", 3, 4).asUnknown().get("a", 10, 11).inFinalPhase().get("b", 4, 5).cas("a", "c", "a", 12, 13),
+			labelNonMonotonic,
+		},
+		{"put was shown by the same node", overwritten().onNode("n").get("b", 5, 6).onNode("n"), labelStale},
+
+		{"tombstone was shown by the same node", tombstone().get("t", 5, 6).onNode("n"), resurrected},
+		{"tombstone was shown by another node", tombstone().get("t", 5, 6), labelStale},
+		{"tombstone was shown as the observer was called", tombstone().get("t", 5, 10).onNode("n"), labelStale},
+		{
+			"tombstone is read again as the observer returns",
+			tombstone().get("t", 5, 6).onNode("n").get("t", 12, 13), labelStale,
+		},
+		{"tombstone is missed by a final read", tombstone().get("a", 20, 21).inFinalPhase(), resurrected},
+
+		{"absence was shown by the same node", deleted().get("-", 5, 6).onNode("n"), resurrected},
+		{"absence was shown by another node", deleted().get("-", 5, 6), labelStale},
+		{"same node showed only a value", deleted().get("a", 5, 6).onNode("n").put("y", 5, 6).onNode("n"), labelStale},
+		{"absence may precede the old version", deleted().get("-", 2, 6).onNode("n"), labelStale},
+		{"absence was shown as the observer was called", deleted().get("-", 5, 10).onNode("n"), labelStale},
+		{"absent again as the observer returns", deleted().get("-", 5, 6).onNode("n").get("-", 12, 13), resurrected},
+		{"absent again afterwards", deleted().get("-", 5, 6).onNode("n").get("-", 13, 14), labelStale},
+	} {
+		f := finderWithVersions(tt.hist)
+		older := f.versionByWriter[f.opWithID(1)]
+		newer := f.versionByWriter[f.opWithID(2)]
+		if got := f.lateObservationLabel(older, newer, f.opWithID(3)); got != tt.want {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestLabelsOfOutdatedReadsSortAfterAllOthers(t *testing.T) {
+	for label, want := range map[string]int{labelStale: 1, labelNonMonotonic: 1, labelLostWrite: 0, "phantom value": 0} {
+		if got := labelRank(label); got != want {
+			t.Errorf("labelRank(%q) = %d, want %d", label, got, want)
+		}
+	}
+}

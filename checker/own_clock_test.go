@@ -1,0 +1,196 @@
+package checker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// bySameClient gives the last operation to the client of the operation before it.
+func (s *testHistory) bySameClient() *testHistory {
+	return s.byClient(s.ops[len(s.ops)-2].Client, "")
+}
+
+func TestFineClockConvertsOnlyItsOwnTicks(t *testing.T) {
+	c := &fineClock{times: []int64{50, 70}, ticksPerTimestamp: 3}
+	for tick, want := range map[int64]int64{-1: -1, 0: 50, 2: 50, 3: 70, 5: 70, 6: 6} {
+		if got := c.historyTime(tick); got != want {
+			t.Errorf("tick %d is time %d, want %d", tick, got, want)
+		}
+	}
+}
+
+func TestBackToBackRunsAreFoundIfTheirOrderMatters(t *testing.T) {
+	h := newTestHistory
+	put := func() *testHistory { return h().put("a", 0, 5) }
+	for _, tt := range []struct {
+		name string
+		hist *testHistory
+		want string // each run's time in ms, and the indexes of its operations
+	}{
+		{"read of another value", put().get("-", 5, 6).bySameClient(), "5:[0 1] "},
+		{"read of the written value", put().get("a", 5, 6).bySameClient(), ""},
+		{"pause", put().get("-", 6, 7).bySameClient(), ""},
+		{"another client", put().get("-", 5, 6), ""},
+		{"swap of the written value", put().cas("a", "b", "a", 5, 6).bySameClient(), "5:[0 1] "},
+		{"rejection without a result", h().get("-", 0, 5).rejectedCAS("x", 5, 6).bySameClient(), "5:[0 1] "},
+		{"read after such a rejection", h().rejectedCAS("x", 0, 5).get("-", 5, 6).bySameClient(), "5:[0 1] "},
+		{"read of the appended element", h().append("a", 0, 5).get("a", 5, 6).bySameClient(), "5:[0 1] "},
+		{"unknown outcome ends a run", put().asUnknown().get("-", 5, 6).bySameClient(), ""},
+		{"three at one time", put().put("b", 5, 5).bySameClient().get("b", 5, 6).bySameClient(), "5:[0 1 2] "},
+		{"three at two times", put().put("b", 5, 6).bySameClient().get("b", 6, 7).bySameClient(), "5:[0 1] 6:[1 2] "},
+		{"listed in reverse", h().get("-", 5, 6).put("b", 5, 5).bySameClient().put("a", 0, 5).bySameClient(), "5:[2 1 0] "},
+		{"unknown outcome is listed first", h().put("a", 5, 5).asUnknown().get("-", 5, 5).bySameClient(), "5:[1 0] "},
+		{
+			"three clients",
+			put().put("b", 0, 5).put("c", 0, 3).get("-", 3, 4).bySameClient().get("-", 5, 6).byClient(2, "").
+				get("-", 5, 6).byClient(1, ""),
+			"3:[2 3] 5:[0 5] 5:[1 4] ",
+		},
+	} {
+		got := ""
+		for _, r := range findBackToBackRuns(&splitByKey(tt.hist.ops)[0], backToBackClients{allClients: true}) {
+			got += fmt.Sprintf("%d:%v ", r.timestamp/1e6, r.ops)
+		}
+		if got != tt.want {
+			t.Errorf("%s: runs %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestFineClockSeparatesOnlyTheOperationsOfARun(t *testing.T) {
+	h := newTestHistory().put("a", 0, 5).put("b", 5, 5).put("c", 5, 9).put("u", 5, 5).asUnknown().put("f", 7, 9).asFailed()
+	fine, clock := convertToFineClock(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1, 3}}})
+	// Each of the times 0, 5, 7 and 9 ms has three ticks.
+	got := map[int64][3]int64{}
+	for _, o := range fine.ops {
+		got[o.ID] = [3]int64{o.Call, o.Return, o.ret}
+	}
+	for _, o := range fine.failedOps {
+		got[o.ID] = [3]int64{o.Call, o.Return}
+	}
+	want := map[int64][3]int64{1: {0, 3, 3}, 2: {4, 4, 4}, 3: {5, 11, 11}, 4: {3, 5, timeNever}, 5: {6, 11}}
+	if !cmp.Equal(got, want) || !slices.Equal(clock.times, []int64{0, 5e6, 7e6, 9e6}) {
+		t.Errorf("calls, returns and bounds are %v on the times %v, want %v", got, clock.times, want)
+	}
+}
+
+func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
+	h := newTestHistory
+	// crossed returns two clients that each read the other's write just after their own.
+	crossed := func() *testHistory {
+		return h().put("a", 1, 5).get("b", 5, 5).bySameClient().put("b", 1, 5).get("a", 5, 6).bySameClient()
+	}
+	// padded adds later puts of one value, until the history has n operations.
+	padded := func(hist *testHistory, n int) *testHistory {
+		for i := int64(len(hist.ops)); i < int64(n); i++ {
+			hist.put("z", 10+2*i, 11+2*i)
+		}
+		return hist
+	}
+	// harmless adds a client whose two reads at 5 ms can be ordered in any history that has a put of "a" from 1 to 5 ms.
+	harmless := func(hist *testHistory) *testHistory { return hist.get("-", 1, 5).get("a", 5, 9).bySameClient() }
+	missesOwnPut := func(hist *testHistory) *testHistory { return hist.put("a", 1, 5).get("-", 5, 6).bySameClient() }
+	for _, tt := range []struct {
+		name          string
+		hist          *testHistory
+		want          string // the heading of the conflict; "" if the history is linearizable
+		withoutSearch bool
+	}{
+		{"one client", missesOwnPut(h()), "lost acknowledged write [1 2] at 6, 2 missed 1", true},
+		{"second client at a time", missesOwnPut(harmless(h())), "stale read [3 4] at 6, 4 missed 3", true},
+		{
+			"third client, after a run at an earlier time",
+			missesOwnPut(harmless(harmless(h().get("-", -2, -1).get("-", -1, 0).bySameClient()))),
+			"stale read [7 8] at 6, 8 missed 7", true,
+		},
+		{
+			"value of a failed put", h().put("f", 0, 1).asFailed().put("a", 1, 5).get("f", 5, 6).bySameClient(),
+			"aborted write observed [1 3] at 6", true,
+		},
+		{"two clients", crossed(), "not linearizable [1 3 2 4] at 6", true},
+		{"two clients and repeated values", padded(crossed(), 6), "not linearizable [1 3 2 4] at 6", false},
+		{
+			"two clients may each miss the other's write",
+			padded(h().put("a", 1, 5).get("a", 5, 6).bySameClient().get("-", 1, 5).get("-", 5, 6).bySameClient().
+				put("b", 1, 5).put("c", 5, 9).bySameClient(), 8), "", true,
+		},
+	} {
+		runWithFrozenClock(t, tt.name, func(t *testing.T) {
+			got := checkKey(&splitByKey(tt.hist.ops)[0], defaultBudget(t), backToBackClients{allClients: true})
+			if (got.verdict == OK) != (tt.want == "") || got.withoutSearch != tt.withoutSearch {
+				t.Fatalf("%s, without search = %t: %s", got.verdict, got.withoutSearch, got.conflict.Text)
+			}
+			if tt.want == "" {
+				return
+			}
+			if heading := conflictHeading(got.conflict); heading != tt.want {
+				t.Errorf("%s, want %s", heading, tt.want)
+			}
+			if len(got.conflict.Core) != len(got.conflict.Ops) {
+				t.Errorf("the counterexample has %d operations, want those of %s", len(got.conflict.Core), tt.want)
+			}
+			for _, o := range got.conflict.Core {
+				if diff := cmp.Diff(tt.hist.ops[o.ID-1], o); diff != "" {
+					t.Errorf("the counterexample changed an operation (-want +got):\n%s", diff)
+				}
+			}
+		})
+	}
+}
+
+func TestKeyWithBackToBackOperationsIsUndecidedWithoutTime(t *testing.T) {
+	h := newTestHistory().append("", 0, 5).get("-", 5, 6).bySameClient() // an empty element leaves only the search
+	if got := checkKey(keyInCallOrder(h), expiredBudget(t), backToBackClients{allClients: true}); got.verdict != Unknown {
+		t.Errorf("%s, want unknown", got.verdict)
+	}
+}
+
+func TestClientOrderAppliesOnlyToNeighborsThatAreBothInTheSubset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestHistory
+		for name, hist := range map[string]*testHistory{
+			"unique values":   h().put("a", 0, 5).get("-", 5, 6).get("-", 5, 7),
+			"appends":         h().append("a", 0, 5).get("-", 5, 6).get("-", 5, 7).append("b", 8, 9).get("ab", 9, 9),
+			"repeated values": h().put("a", 0, 5).get("-", 5, 6).get("-", 5, 7).put("a", 8, 9),
+			"blind cas":       h().put("a", 0, 5).rejectedCAS("a", 5, 6).get("-", 5, 7).rejectedCAS("x", 8, 9),
+		} {
+			all := keyInCallOrder(hist).ops
+			runs := []backToBackRun{{5e6, []int32{0, 1}}}
+			l := defaultBudget(t)
+			if !l.violatesClientOrder(all, runs, all) {
+				t.Errorf("%s: no violation although a client missed its own write", name)
+			}
+			if l.violatesClientOrder(all, runs, slices.Delete(slices.Clone(all), 1, 2)) {
+				t.Errorf("%s: a violation without the client's second operation", name)
+			}
+		}
+	})
+}
+
+func TestClientOrderConflictIsNotShrunkAfterTheDeadline(t *testing.T) {
+	h := newTestHistory().put("a", 0, 5).get("-", 5, 6).bySameClient().put("u", 7, 8).asUnknown()
+	c := expiredBudget(t).clientOrderConflict(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1}}})
+	if got, want := conflictHeading(c), "not linearizable [1 2 3] at 6"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+	if !strings.HasPrefix(c.Text, "k7: some operations have equal timestamps") {
+		t.Errorf("the text does not explain the conflict: %s", c.Text)
+	}
+}
+
+func TestOptionalSearchEndsAfter200msOrWithTheBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ms = time.Millisecond
+		for budget, want := range map[time.Duration]time.Duration{199 * ms: 199 * ms, 201 * ms: 200 * ms} {
+			if got := time.Until(newCheckBudget(t.Context(), Options{Budget: budget}).shortDeadline()); got != want {
+				t.Errorf("with a budget of %s: %s, want %s", budget, got, want)
+			}
+		}
+	})
+}
