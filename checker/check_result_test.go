@@ -71,7 +71,8 @@ func TestValidateNamesTheOperationThatBreaksARule(t *testing.T) {
 			`history: operation 2 (position 2): "other" is not a key-value operation; use the checker of its workload`,
 		},
 		{
-			"overlap of a client with a large number", sparse(sparse(newTestHistory().put("a", 0, 2)).put("b", 1, 3)).ops,
+			"overlap of a client with a large number",
+			sparse(sparse(newTestHistory().put("a", 0, 2)).put("b", 1, 3)).ops,
 			"history: operation 2 (position 2): client 1048576 called it while its operation 1 was in flight",
 		},
 		{
@@ -173,7 +174,9 @@ func TestResultTakesTheWorstVerdictAndTheClearestConflicts(t *testing.T) {
 	}
 	compare("one linearizable key")
 
-	b.add("u2", &keyResult{verdict: Unknown, undecidedReason: "slow", busyTime: 1, numSegments: 1, longestSegmentOps: 2})
+	b.add("u2", &keyResult{
+		verdict: Unknown, undecidedReason: "slow", busyTime: 1, numSegments: 1, longestSegmentOps: 2,
+	})
 	want.Verdict = Unknown
 	want.Engine = "porcupine"
 	want.Keys = 2
@@ -268,6 +271,11 @@ func TestKeyResultReportsHowTheKeyWasDecided(t *testing.T) {
 			4,
 		},
 		{
+			"only the first segment needs a search", h().append("", 0, 1).paddedTo(minSegmentOps + 1),
+			keyResult{verdict: OK, numSegments: 2, longestSegmentOps: minSegmentOps},
+			0,
+		},
+		{
 			"empty elements need a search", h().append("", 0, 1).append("a", 2, 3).get("a", 4, 5),
 			keyResult{verdict: OK, numSegments: 1, longestSegmentOps: 3},
 			0,
@@ -287,8 +295,8 @@ func TestKeyResultReportsHowTheKeyWasDecided(t *testing.T) {
 	}
 }
 
-// unexplainedViolation returns a history with unique values that no rule of a conflictFinder explains. The read misses
-// an append, which cannot precede the swap with an unknown outcome either.
+// unexplainedViolation returns a history with unique values that no rule of a conflictFinder explains. The read proves
+// that both swaps took effect, which leaves no place for the append.
 func unexplainedViolation() *testHistory {
 	return newTestHistory().cas("-", "a", "-", 0, 9).cas("a", "b", "a", 9, 10).asUnknown().append("x", 25, 35).
 		get("b", 51, 52)
@@ -307,18 +315,19 @@ func TestKeyIsUndecidedIfItsSearchHasNoTime(t *testing.T) {
 	}
 }
 
+// Shrinking keeps the write of every value that is read. The block engine's own counterexample starts at the
+// operation that returned first.
 func TestViolationIsReportedUnshrunkIfThereIsNoTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := unexplainedViolation()
+		h := newTestHistory().put("r", -4, 20).cas("r", "s", "r", -2, 20).cas("s", "a", "s", 0, 9).
+			cas("a", "b", "a", 9, 10).asUnknown().append("x", 25, 35).get("b", 51, 52)
 		shrunk := checkKeyByTimes(keyInCallOrder(h), defaultBudget(t))
-		if got, want := conflictHeading(shrunk.conflict), "not linearizable [1 2 3 4] at 52"; got != want {
+		if got, want := conflictHeading(shrunk.conflict), "not linearizable [1 2 3 4 5 6] at 52"; got != want {
 			t.Errorf("with time: %s, want %s", got, want)
 		}
-		k := keyInCallOrder(h)
-		want := defaultBudget(t).unshrunkConflict(k, decideByBlocks(k, false))
-		got := checkKeyByTimes(k, expiredBudget(t))
-		if got.verdict != Illegal || got.conflict.Text != want.Text || !slices.Equal(got.conflict.Ops, want.Ops) {
-			t.Errorf("without time: %s, %+v; want %+v", got.verdict, got.conflict, want)
+		unshrunk := checkKeyByTimes(keyInCallOrder(h), expiredBudget(t))
+		if got, want := conflictHeading(unshrunk.conflict), "not linearizable [3 4 5 6] at 52"; got != want {
+			t.Errorf("without time: %s, want %s", got, want)
 		}
 	})
 }
@@ -335,4 +344,84 @@ func TestOperationsThatTouchCountAsConcurrent(t *testing.T) {
 			t.Errorf("maxConcurrency = %d, want %d\n%s", got, want, formatHistory(hist.ops))
 		}
 	}
+}
+
+func TestFastValidatorKeepsLargeClientNumbersOutOfItsSlice(t *testing.T) {
+	r := newFastValidator(nil)
+	r.accept(&history.Op{ID: 1, Client: 2})
+	r.accept(&history.Op{ID: 2, Client: minSparseClient})
+	if len(r.lastOps) != 3 || len(r.sparseLastOps) != 1 {
+		t.Errorf("%d clients in the slice and %d in the map, want 3 and 1", len(r.lastOps), len(r.sparseLastOps))
+	}
+}
+
+func TestSplitByKeyAllocatesNoSpareCapacity(t *testing.T) {
+	for _, k := range splitByKey(putsInTurn(4).onKeyNamed("other").ops) {
+		if cap(k.ops) != len(k.ops) {
+			t.Errorf("key %s has capacity for %d operations, want %d", k.key, cap(k.ops), len(k.ops))
+		}
+	}
+}
+
+// A slowContext takes a second for each call of Err, so that time passes during a check with a frozen clock.
+type slowContext struct{ context.Context }
+
+func (c slowContext) Err() error {
+	time.Sleep(time.Second)
+	return c.Context.Err()
+}
+
+// keyOrderNames records the keys in the order in which their operations are first named.
+type keyOrderNames struct{ keys []string }
+
+func (n *keyOrderNames) Name(o *Operation) string {
+	if !slices.Contains(n.keys, o.Key) {
+		n.keys = append(n.keys, o.Key)
+		time.Sleep(time.Second)
+	}
+	return "operation"
+}
+
+func TestSmallestKeysAreCheckedFirstAndTheirTimesAreAdded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestHistory().get("-", 0, 1).get("z", 2, 3).get("z", 0, 1).onKeyNamed("small")
+		names := &keyOrderNames{}
+		res := mustCheck(t, h.ops, Options{Workers: 1, Names: names})
+		if !slices.Equal(names.keys, []string{"small", "k7"}) || res.CPU != 2*time.Second {
+			t.Errorf("checked %q in %s, want the small key first, and 2s", names.keys, res.CPU)
+		}
+	})
+}
+
+func TestLinearizableKeyUsesNoTimeForExplanations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newCheckBudget(slowContext{t.Context()}, Options{Budget: time.Hour, Explain: time.Minute})
+		got := checkKeyByTimes(keyInCallOrder(twoSegments()), l)
+		if left := time.Duration(l.explainTimeLeft.Load()); got.verdict != OK || left != time.Minute {
+			t.Errorf("%s with %s left for explanations, want ok and a minute", got.verdict, left)
+		}
+	})
+}
+
+// Each stale read contradicts another pair of versions, and there are more of them than the block engine keeps.
+func TestLongKeyIsExplainedFromItsFirstContradictionsAndCountsTheRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const stale = maxCollisions + 3
+		h := newTestHistory()
+		for i := range int64(stale) {
+			old := fmt.Sprint("old", i)
+			h.put(old, 10*i+2, 10*i+3).put(fmt.Sprint("new", i), 10*i+4, 10*i+5).get(old, 10*i+6, 10*i+7)
+		}
+		k := keyInCallOrder(h)
+		padding := op{Op: &history.Op{Key: k.key, Kind: history.Get, Outcome: history.OK}} // a read before all writes
+		k.ops = append(slices.Repeat([]op{padding}, maxFullExplainOps+1-len(k.ops)), k.ops...)
+		got := checkKeyByTimes(k, defaultBudget(t))
+		if c := got.conflict; c.More != stale-1 || len(c.Core) != 3 {
+			t.Errorf("%s and %d more, want three operations and %d more", conflictHeading(c), c.More, stale-1)
+		}
+		if got.verdict != Illegal || got.longestSegmentOps != len(k.ops) {
+			t.Errorf("%s with a segment of %d operations, want the whole key to be illegal", got.verdict,
+				got.longestSegmentOps)
+		}
+	})
 }

@@ -3,6 +3,7 @@ package checker
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -60,7 +61,8 @@ func TestLossIsFoundAlikeInShortAndLongKeys(t *testing.T) {
 		},
 		{
 			"audit read misses a delete",
-			final(h().put("a", 0, 1).deleteToAbsent(2, 3).get("a", 4, 5).inAuditPhase().put("c", 7, 8), "c"), "lost [2]",
+			final(h().put("a", 0, 1).deleteToAbsent(2, 3).get("a", 4, 5).inAuditPhase().put("c", 7, 8), "c"),
+			"lost [2]",
 		},
 		{"unacknowledged write may be the last", final(unknown().put("b", 4, 5), "u"), "ok []"},
 		{"unacknowledged write was read before", final(unknown().get("u", 2, 3).put("b", 4, 5), "u"), "lost [3]"},
@@ -75,6 +77,19 @@ func TestLossIsFoundAlikeInShortAndLongKeys(t *testing.T) {
 		{
 			"unacknowledged write is read before its call",
 			final(h().get("u", 0, 1).put("b", 2, 3).put("u", 4, 5).asUnknown(), "u"), "ok []",
+		},
+		{
+			"read of a repeated value does not date another write",
+			final(final(h().put("w", 0, 1).asUnknown().put("u", 0, 1).asUnknown().put("u", 0, 1).asUnknown().
+				get("u", 2, 3).put("b", 4, 5), "w"), "u"), "ok []",
+		},
+		{
+			"operation with unknown outcome has not read the unacknowledged write",
+			final(unknown().get("u", 2, 3).withStrayResult("u").put("b", 4, 5), "u"), "ok []",
+		},
+		{
+			"operation with unknown outcome has not read the lost write",
+			final(two().get("a", 4, 5).inAuditPhase().put("c", 7, 8).withStrayResult("b"), "c"), "lost [2]",
 		},
 		{"acknowledged write was read early", final(h().put("a", 0, 9).get("a", 1, 2).put("b", 3, 4), "a"), "ok []"},
 		{
@@ -180,5 +195,47 @@ func TestUndecidedDurabilityNamesTheKeysThatSortFirst(t *testing.T) {
 	}
 	if got, want := l.String(), "[a b c d e] and 2 more"; got != want {
 		t.Errorf("keys are %s, want %s", got, want)
+	}
+}
+
+func TestListOfLostWritesIsCutWhenItReachesTwiceItsLimit(t *testing.T) {
+	var d durabilityCheck
+	d.res.Lost = make([]LostWrite, 2*maxListedLostWrites-1, 2*maxListedLostWrites)
+	x := &op{Op: &history.Op{Key: "k", Kind: history.Delete}}
+	d.recordLosses([]*op{x}, x, parsedValue{}, map[int64]bool{})
+	if len(d.res.Lost) != maxListedLostWrites || d.res.Unlisted != maxListedLostWrites {
+		t.Errorf("%d listed and %d unlisted, want %d each", len(d.res.Lost), d.res.Unlisted, maxListedLostWrites)
+	}
+}
+
+func TestLostWritesAreSortedByKey(t *testing.T) {
+	d := durabilityCheck{res: DurabilityResult{Lost: []LostWrite{{Key: "b"}, {Key: "a", Op: 2}, {Key: "a", Op: 1}}}}
+	want := []LostWrite{{Key: "a", Op: 2}, {Key: "a", Op: 1}, {Key: "b"}}
+	if got := d.result().Lost; !slices.Equal(got, want) {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+}
+
+func TestOnlyALimitedNumberOfLossesAfterACrashIsRemembered(t *testing.T) {
+	d := durabilityCheck{lostAfterCrash: make(map[int64]bool, maxListedLostWrites), lostKeys: map[string]bool{}}
+	for id := range int64(maxListedLostWrites - 1) {
+		d.lostAfterCrash[-id] = true
+	}
+	d.addAll(t.Context(), putsInTurn(2).get("-", 4, 5).inAuditPhase().ops)
+	if !d.lostAfterCrash[1] || d.lostAfterCrash[2] || len(d.res.Lost) != 2 {
+		t.Errorf("%d losses remembered and %d reported, want the limit and 2", len(d.lostAfterCrash), len(d.res.Lost))
+	}
+}
+
+func TestKeyNeedsNoSearchForLossesWithoutAuditOrFinalReads(t *testing.T) {
+	if new(durabilityCheck).addCounts(writeCounter{numAcked: 1}) {
+		t.Error("addCounts reports reads that can prove a loss, but there are none")
+	}
+}
+
+func TestListWithoutABaseIsNotDescribedAsAnOlderValue(t *testing.T) {
+	d := Durability(newTestHistory().append("a", 0, 1).append("b", 2, 3).get("b", 4, 5).inFinalPhase().ops)
+	if want := `found "b", although nothing could have removed it`; !strings.HasSuffix(d.Lost[0].Text, want) {
+		t.Errorf("%s\nwant it to end with %s", d.Lost[0].Text, want)
 	}
 }

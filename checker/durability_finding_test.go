@@ -27,7 +27,10 @@ func TestDurableFindingCountsOnlyWritesThatCouldHaveBeenLost(t *testing.T) {
 		result                    DurabilityResult
 		want                      Finding
 	}{
-		{name: "no crash", result: kept, want: Finding{Verdict: OK, Evidence: readBack, Why: "5 acknowledged writes kept"}},
+		{
+			name:   "no crash",
+			result: kept, want: Finding{Verdict: OK, Evidence: readBack, Why: "5 acknowledged writes kept"},
+		},
 		{
 			name: "no crash, no audit, and stale reads allowed", unaudited: true, stale: true, result: kept,
 			want: Finding{Verdict: OK, Main: true, Evidence: readBack, Why: "5 acknowledged writes kept"},
@@ -49,7 +52,8 @@ func TestDurableFindingCountsOnlyWritesThatCouldHaveBeenLost(t *testing.T) {
 			want: notChecked(afterCrash, noSurvivors, "0 across a crash or failover"),
 		},
 		{
-			name: "only unacknowledged writes survived", crashed: true, result: DurabilityResult{Verdict: OK, Survived: 1},
+			name:    "only unacknowledged writes survived",
+			crashed: true, result: DurabilityResult{Verdict: OK, Survived: 1},
 			want: notChecked(afterCrash, "no write was acknowledged", "1 across a crash or failover"),
 		},
 		{

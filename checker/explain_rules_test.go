@@ -115,19 +115,20 @@ func TestImpossibleValuesAreTracedToTheirCause(t *testing.T) {
 			"phantom value [2] at 1",
 			`get#2 found absent, but the initial value was "s", and no operation had replaced it`,
 		}},
-		{"failed append with an empty value", h().append("a", 0, 1).append("", 2, 3).asFailed().get("z", 4, 5), []string{
+		{"failed append is empty", h().append("a", 0, 1).append("", 2, 3).asFailed().get("z", 4, 5), []string{
 			"phantom value [3] at 5", `get#3 found "z", which no operation wrote`,
 		}},
 		{"failed put of an empty value", h().put("", 2, 3).asFailed().get("", 4, 5), []string{
 			"aborted write observed [1 2] at 5", `get#2 found "", the value of put#1, which was reported as failed`,
 		}},
 		{"value of a rejected cas", h().cas("x", "b", "-", 2, 3).get("b", 4, 5), []string{
-			"aborted write observed [1 2] at 5", `get#2 found "b", the value of cas#1, which was reported as not swapped`,
+			"aborted write observed [1 2] at 5",
+			`get#2 found "b", the value of cas#1, which was reported as not swapped`,
 		}},
 		{"element three times", h().append("a", 0, 1).get("aaa", 4, 5), []string{
 			"double apply [1 2] at 5", `get#2 found "a" twice, which was written once, by append#1`,
 		}},
-		{"three appends in reverse", h().append("a", 0, 1).append("b", 2, 3).append("c", 4, 5).get("cba", 6, 7), []string{
+		{"reversed appends", h().append("a", 0, 1).append("b", 2, 3).append("c", 4, 5).get("cba", 6, 7), []string{
 			"reordered appends [2 3 4] at 7",
 			`get#4 found "cba", where "c" of append#3 comes before "b" of append#2, ` +
 				"although the latter had returned before the former was called",
@@ -181,7 +182,7 @@ func TestFutureReadReturnsBeforeItsOnlyWriteIsCalled(t *testing.T) {
 		{"one conflict for two late elements", h().get("ab", 0, 1).append("a", 2, 3).append("b", 4, 5), []string{
 			"read from the future [1 2] at 2", `get#1 found "a" before it was written by append#2`,
 		}},
-		{"after a write and an unwritten value", h().put("x", 0, 1).get("z", 1, 2).get("a", 2, 3).put("a", 4, 5), []string{
+		{"after an unwritten value", h().put("x", 0, 1).get("z", 1, 2).get("a", 2, 3).put("a", 4, 5), []string{
 			"read from the future [3 4] at 4", `get#3 found "a" before it was written by put#4`,
 		}},
 		{"write is called as the read returns", h().get("a", 0, 2).put("a", 2, 3), nil},
@@ -223,7 +224,7 @@ func TestAppendCannotFollowTwoVersions(t *testing.T) {
 func TestTwoWritesCannotDirectlyFollowTheSameVersion(t *testing.T) {
 	h := newTestHistory
 	checkRuleMessages(t, (*conflictFinder).findDoubleSuccessors, []ruleCase{
-		{"two swaps of the initial value", startingFrom("s").cas("s", "a", "s", 0, 5).cas("s", "b", "s", 1, 4), []string{
+		{"initial value", startingFrom("s").cas("s", "a", "s", 0, 5).cas("s", "b", "s", 1, 4), []string{
 			"lost update [1 2 3] at 5",
 			`cas#2 and cas#3 both took effect on the same version, "s", the initial value`,
 			`operation 2 directly after "s", the initial value: it is a cas that swapped "s"`,
@@ -260,8 +261,9 @@ func TestTwoWritesCannotDirectlyFollowTheSameVersion(t *testing.T) {
 
 func TestVersionsCannotEachPrecedeTheOther(t *testing.T) {
 	h := newTestHistory
+	byClientZero := h().put("a", 0, 1).byClient(0, "").put("b", 2, 3).byClient(0, "")
 	checkRuleMessages(t, (*conflictFinder).findConflictingPairs, []ruleCase{
-		{"overwritten value", h().put("a", 0, 1).put("b", 2, 3).get("a", 5, 6).get("b", 7, 8), []string{
+		{"overwritten value", byClientZero.get("a", 5, 6).get("b", 7, 8), []string{
 			"stale read [1 2 3] at 6, 3 missed 2",
 			`get#3 found "a" at least 2ms after put#2 of "b" had been acknowledged; the older value's write (op 1) ` +
 				`had returned at 0.001000 s, so that value was visible before put#2 of "b" was called`,
@@ -297,7 +299,7 @@ func TestVersionsCannotEachPrecedeTheOther(t *testing.T) {
 			`"b" of operation 2 before "a" of operation 1: ` +
 				"operation 4 returned at 0.004000 s, before operation 5 was called at 0.005000 s",
 		}},
-		{"value is read before another put and written after it", h().get("a", 0, 1).put("b", 2, 3).put("a", 4, 5), []string{
+		{"put follows its read and another put", h().get("a", 0, 1).put("b", 2, 3).put("a", 4, 5), []string{
 			"read from the future [1 2 3] at 5, 3 missed 2",
 			`put#3 wrote "a" at least 1ms after put#2 of "b" had been acknowledged; op 1 had read the older value ` +
 				`and returned at 0.001000 s, so that value was visible before put#2 of "b" was called`,
@@ -365,12 +367,22 @@ func TestConflictingVersionsNeedStrictlyOrderedOperations(t *testing.T) {
 		},
 		{
 			"read includes the newer write",
-			h().put("x", 0, 1).append("a", 2, 3).append("b", 1, 2).get("xab", 4, 5), nil,
+			h().append("b", 0, 1).append("a", 2, 3).get("ab", 4, 5), nil,
 		},
 		{
 			"shorter explanation replaces a longer one",
 			h().put("a", 0, 1).put("b", 2, 20).get("b", 3, 4).put("c", 5, 6).get("a", 7, 8).put("d", 30, 31),
 			[]string{"stale read [1 4 5] at 8, 5 missed 4"},
+		},
+		{
+			"shorter explanation of an absent key replaces a longer one",
+			h().put("b", 0, 20).get("b", 1, 2).put("c", 3, 4).get("-", 5, 6).put("d", 30, 31),
+			[]string{"stale read [3 4] at 6, 4 missed 3"},
+		},
+		{
+			"explanation of the same length does not replace the first",
+			h().put("a", 0, 9).get("a", 1, 2).put("b", 3, 4).put("c", 5, 6).get("a", 10, 11),
+			[]string{"stale read [1 2 3 5] at 11, 5 missed 3"},
 		},
 		{
 			"longer explanation does not replace a shorter one",
@@ -440,6 +452,14 @@ func TestListMustContainEveryWriteAcknowledgedSinceItsBase(t *testing.T) {
 		{"delete may be the base", h().append("a", 0, 1).deleteToAbsent(2, 3).append("b", 4, 5).get("b", 6, 7), nil},
 		{"value has two parses", h().append("a", 0, 9).append("aa", 0, 9).append("b", 0, 1).get("aa", 2, 3), nil},
 		{
+			"missing append precedes the first element", h().append("b", 0, 1).append("a", 2, 3).get("a", 4, 5),
+			[]string{"lost append [1 3] at 5"},
+		},
+		{
+			"missing append was only read before its call",
+			h().get("a", 0, 1).append("a", 3, 4).asUnknown().append("b", 5, 6).get("b", 7, 8), nil,
+		},
+		{
 			"the last of three reads of a value counts",
 			based().append("b", 3, 5).get("-", 0, 1).get("x", 2, 3).get("xa", 4, 5).get("xa", 6, 7).get("xa", 6, 8),
 			[]string{"stale read [3 7] at 7"},
@@ -457,163 +477,4 @@ func TestListMustContainEveryWriteAcknowledgedSinceItsBase(t *testing.T) {
 			[]string{"stale read [2 4] at 8"},
 		},
 	})
-}
-
-// ruleViolations holds a history with exactly one conflict for each rule that can report many.
-var ruleViolations = []struct {
-	name string
-	rule func(*conflictFinder)
-	hist *testHistory
-}{
-	{
-		"aborted writes", (*conflictFinder).findImpossibleValues,
-		newTestHistory().put("a", 0, 1).asFailed().get("a", 2, 3),
-	},
-	{"future reads", (*conflictFinder).findFutureReads, newTestHistory().get("a", 0, 1).put("a", 2, 3)},
-	{
-		"appends in two places", (*conflictFinder).findAppendsInTwoPlaces,
-		newTestHistory().put("x", 0, 9).append("a", 1, 9).get("a", 2, 3).get("xa", 4, 5),
-	},
-	{
-		"double successors", (*conflictFinder).findDoubleSuccessors,
-		newTestHistory().cas("-", "a", "-", 0, 5).cas("-", "b", "-", 1, 6),
-	},
-	{
-		"replaced versions", (*conflictFinder).findReadsOfReplacedVersions,
-		newTestHistory().cas("-", "a", "-", 0, 1).get("-", 2, 3),
-	},
-	{"conflicting pairs", (*conflictFinder).findConflictingPairs, newTestHistory().put("a", 0, 1).get("-", 2, 3)},
-}
-
-func TestRulesOnlyCountConflictsBeyondTheLimit(t *testing.T) {
-	for _, tt := range ruleViolations {
-		for omitted, before := range []int{maxDescribedConflicts - 1, maxDescribedConflicts} {
-			f := finderWithVersions(tt.hist)
-			f.conflicts = make([]Conflict, before)
-			tt.rule(f)
-			if len(f.conflicts) != maxDescribedConflicts || f.omittedConflicts != omitted {
-				t.Errorf("%s after %d conflicts: %d described and %d omitted, want %d omitted", tt.name, before,
-					len(f.conflicts), f.omittedConflicts, omitted)
-			}
-		}
-	}
-}
-
-func TestRulesStopWhenTheTimeHasRunOut(t *testing.T) {
-	check := func(name string, rule func(*conflictFinder), h *testHistory) {
-		f := finderWithVersions(h)
-		f.timedOut = true
-		rule(f)
-		if len(f.conflicts) > 0 {
-			t.Errorf("%s: found %+v after the time had run out", name, f.conflicts)
-		}
-	}
-	for _, tt := range ruleViolations {
-		check(tt.name, tt.rule, tt.hist)
-	}
-	check("missing writes", (*conflictFinder).findMissingWrites,
-		newTestHistory().append("a", 0, 1).append("b", 2, 3).get("a", 4, 5))
-}
-
-func TestConflictFinderPollsEvery64CallsAndRemembersATimeout(t *testing.T) {
-	polls := 0
-	f := conflictFinder{shouldStop: func() bool {
-		polls++
-		return polls == 2
-	}}
-	for call := 1; call <= 200; call++ {
-		if got := f.outOfTime(); got != (call >= 128) {
-			t.Fatalf("call %d: outOfTime = %t, want true from the second poll on", call, got)
-		}
-	}
-}
-
-func TestBestConflictIsTheMostSevereThenTheEarliestThenTheSmallest(t *testing.T) {
-	h := newTestHistory
-	stale := func() *testHistory { return h().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).get("b", 6, 7) }
-	manyFutureReads := h().put("a", 900, 901)
-	for i := range int64(maxDescribedConflicts + 3) {
-		manyFutureReads.get("a", i, 800)
-	}
-	ignoredExpectation := h().cas("x", "b", "-", 8, 9).get("z", 0, 1)
-	ignoredExpectation.ops[0].Swapped = true
-	for _, tt := range []struct {
-		name   string
-		hist   *testHistory
-		isLock bool
-		want   string
-		more   int
-	}{
-		{"wrong data before an earlier stale read", stale().get("z", 8, 9), false, "phantom value [5] at 9", 1},
-		{"earliest", h().get("y", 0, 9).get("z", 1, 2), false, "phantom value [2] at 2", 1},
-		{
-			"smallest", h().put("a", 0, 1).asFailed().get("a", 2, 5).get("z", 3, 5), false,
-			"phantom value [3] at 5", 1,
-		},
-		{"omitted conflicts count", manyFutureReads, false, "read from the future [2 1] at 900", 202},
-		{"inconsistent cas hides other rules", ignoredExpectation, false, "cas ignored its expectation [1] at 9", 0},
-		{"inconsistent cas hides the lock rule", ignoredExpectation, true, "cas ignored its expectation [1] at 9", 0},
-		{
-			"lock rule hides the rule for repeated values",
-			startingFrom("free").acquire(1, 0, 1).release(1, 2, 3).acquire(2, 4, 5).acquire(3, 6, 7), true,
-			"lock held twice [4 5] at 7", 0,
-		},
-		{
-			"lock falls back to the rule for repeated values",
-			startingFrom("free").acquire(1, 0, 1).release(1, 2, 3).acquire(2, 4, 5).get("free", 6, 7), true,
-			"lost acknowledged write [3 4 5] at 7, 5 missed 4", 0,
-		},
-		{
-			"repeated values add to other conflicts",
-			h().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).get("z", 8, 9), false,
-			"phantom value [5] at 9", 1,
-		},
-	} {
-		k := keyInCallOrder(tt.hist)
-		never := func() bool { return false }
-		c, ok := findBestConflict(k, k.ops, newValueIndex(k.ops), messageFormatter{isLock: tt.isLock}, never)
-		if got := conflictHeading(c); !ok || got != tt.want || c.More != tt.more {
-			t.Errorf("%s: %s and %d more, want %s and %d more", tt.name, got, c.More, tt.want, tt.more)
-		}
-	}
-}
-
-func TestConflictTextStartsWithTheKeyIfItHasAName(t *testing.T) {
-	for key, want := range map[string]string{"k": "k: get#1 found", "": "get#1 found"} {
-		h := newTestHistory().get("z", 0, 1)
-		h.ops[0].Key = key
-		c := mustCheck(t, h.ops, Options{}).Conflicts[0]
-		if got := h.withTinyNames(c.Text); !strings.HasPrefix(got, want) || c.Key != key {
-			t.Errorf("key %q: conflict on %q with text %q, want it to start with %q", key, c.Key, got, want)
-		}
-	}
-}
-
-func TestWriteWithUnknownOutcomeIsProvenByTheFirstReadThatDependsOnIt(t *testing.T) {
-	unknown := func() *testHistory { return newTestHistory().put("a", 0, 1).asUnknown() }
-	for _, tt := range []struct {
-		name string
-		hist *testHistory
-		want int64 // the ID of the operation that proves write 1, or 0
-	}{
-		{"acknowledged write", newTestHistory().put("a", 0, 1).get("a", 0, 1), 1},
-		{"read that returns first", unknown().get("a", 2, 9).get("a", 3, 4), 3},
-		{"read of another value at the same time", unknown().put("b", 1, 4).get("b", 2, 4).get("a", 3, 4), 4},
-		{"read of a list", unknown().append("b", 1, 2).get("ab", 3, 4), 3},
-		{
-			"read at the end of two swaps",
-			unknown().cas("a", "b", "a", 1, 2).asUnknown().cas("b", "c", "b", 1, 2).asUnknown().get("c", 3, 4), 4,
-		},
-		{
-			"swaps in a cycle lead elsewhere",
-			unknown().cas("c", "b", "c", 1, 2).asUnknown().cas("b", "c", "b", 1, 2).asUnknown().get("c", 2, 4).
-				get("a", 3, 4), 5,
-		},
-		{"read returns before the write is called", unknown().get("a", -2, -1), 0},
-	} {
-		f := finderWithVersions(tt.hist)
-		if got := f.opProvingWrite(f.opWithID(1)); got != f.opWithID(tt.want) {
-			t.Errorf("%s: proven by %+v, want operation %d", tt.name, got, tt.want)
-		}
-	}
 }

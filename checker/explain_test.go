@@ -508,7 +508,8 @@ func TestCheckIdentifiesReadOfARejectedWriteInALongHistory(t *testing.T) {
 		for i := range int64(maxFullExplainOps) {
 			h.get(fmt.Sprint("c", i), 10*(maxFullExplainOps+i), 10*(maxFullExplainOps+i)+1)
 		}
-		if res := mustCheck(t, h.ops, Options{}); res.Verdict != Illegal || res.Conflicts[0].Label != "aborted write observed" {
+		res := mustCheck(t, h.ops, Options{})
+		if res.Verdict != Illegal || res.Conflicts[0].Label != "aborted write observed" {
 			t.Errorf("%s: %+v", res.Verdict, res.Conflicts)
 		}
 	})
@@ -539,7 +540,7 @@ func TestViolationFoundBySearchIsShrunkToASmallCounterexample(t *testing.T) {
 			h.put("c", 3000+i, 3001+i)
 		}
 		res := mustCheck(t, h.ops, Options{})
-		if res.Verdict != Illegal || !strings.Contains(res.Conflicts[0].Text, "only possible value was \"b\" or \"c\"") {
+		if res.Verdict != Illegal || !strings.Contains(res.Conflicts[0].Text, `only possible value was "b" or "c"`) {
 			t.Fatalf("Check = %s %+v", res.Verdict, res.Conflicts)
 		}
 		if c := res.Conflicts[0]; c.At != 2001e6 || len(c.Ops) > 23 {

@@ -61,11 +61,13 @@ func TestDiagnosisNamesTheValuesThatTheLastOperationCouldHaveFound(t *testing.T)
 			diagnosis{"cas refused a match", `cas#3 was rejected, but the key must have held the expected value, "b"`},
 		},
 		{
-			"swap that another swap needs to fail", h().cas("-", "a", "-", 0, 99).get("-", 1, 2).cas("-", "b", "-", 3, 4),
+			"swap that another swap needs to fail",
+			h().cas("-", "a", "-", 0, 99).get("-", 1, 2).cas("-", "b", "-", 3, 4),
 			diagnosis{"lost update", "cas#1 and cas#3 each found absent and replaced it, " +
 				"but the key cannot have held it for all of them"},
 		},
 		{"two wrong reads return together", overwritten().get("a", 4, 99).get("a", 5, 99), none},
+		{"the last operation is a put", overwritten().put("c", 4, 99), none},
 		{"the last read is possible", overwritten().get("b", 4, 99), none},
 		{"the last rejection is possible", overwritten().rejectedCAS("a", 4, 99), none},
 		{"wrong read returned earlier", overwritten().get("a", 4, 98), none},
@@ -96,7 +98,7 @@ func TestDiagnosisIsSkippedWithoutTime(t *testing.T) {
 				t.Errorf("with %d ns left: %q, want %q", left, got.label, want)
 			}
 		}
-		// A cas with an unknown outcome and a rejection without a result need a search, which has no time.
+		// With repeated values, each candidate value needs a search, which has no time.
 		ops = keyInCallOrder(newTestHistory().put("a", 0, 1).put("a", 0, 1).rejectedCAS("x", 1, 2).get("-", 2, 3)).ops
 		if got, responsible := l.diagnoseOp(nil, ops, 3, time.Now().Add(-time.Second)); responsible {
 			t.Errorf("after the deadline: %q, want no diagnosis", got)
@@ -117,7 +119,8 @@ func TestCompetingSwapsAreNamedIfTheyFitInASentence(t *testing.T) {
 		}
 		ops := keyInCallOrder(h).ops
 		g := defaultBudget(t).diagnoseCompetingSwaps(&ops[3], ops)
-		if names, _, _ := strings.Cut(h.withTinyNames(g.text), " each found"); names != want || g.label != "lost update" {
+		names, _, _ := strings.Cut(h.withTinyNames(g.text), " each found")
+		if names != want || g.label != "lost update" {
 			t.Errorf("%d swaps: %q, want a lost update that names %q", swaps, g, want)
 		}
 	}
@@ -151,7 +154,10 @@ func TestCounterexampleTextListsAtMostEightOperations(t *testing.T) {
 		want                 string
 	}{
 		{"no key", "", "", putsInTurn(1), `starting from "i"` + noOrder + `put#1 "v0"`},
-		{"initial state", "k", "", startingFrom("s").get("a", 0, 1), `k: starting from "s"` + noOrder + `get#2 found "a"`},
+		{
+			"initial state",
+			"k", "", startingFrom("s").get("a", 0, 1), `k: starting from "s"` + noOrder + `get#2 found "a"`,
+		},
 		{
 			"client 0", "k", "", putsInTurn(1).byClient(0, ""), `k: starting from "i"` + noOrder + `put#1 "v0"`,
 		},

@@ -180,3 +180,15 @@ func TestConflictLabelsAreMadeToAgreeWithTheDurabilityCheck(t *testing.T) {
 		}
 	}
 }
+
+// Pruning after every write would take quadratic time, because appends are never overwritten.
+func TestWriteCounterPrunesOnlyAfterItsListHasDoubled(t *testing.T) {
+	h := newTestHistory()
+	for i := range int64(8) {
+		h.append("a", 2*i, 2*i+1)
+	}
+	// The list is pruned at the lengths 1, 3 and 7.
+	if c := new(durabilityCheck).countWrites(keyInCallOrder(h).ops); c.pruneThreshold != 14 {
+		t.Errorf("the list is next pruned beyond %d writes, want 14", c.pruneThreshold)
+	}
+}

@@ -29,7 +29,8 @@ func TestLateObservationIsLabeledByWhatBecameOfTheNewerWrite(t *testing.T) {
 		},
 		{
 			"final read is the observer, and only a read dates the old version",
-			newTestHistory().put("a", 0, 9).put("b", 3, 4).get("a", 10, 11).inFinalPhase().get("a", 1, 2).get("b", 5, 6),
+			newTestHistory().put("a", 0, 9).put("b", 3, 4).get("a", 10, 11).inFinalPhase().
+				get("a", 1, 2).get("b", 5, 6),
 			labelLostWrite,
 		},
 		{
@@ -40,9 +41,13 @@ func TestLateObservationIsLabeledByWhatBecameOfTheNewerWrite(t *testing.T) {
 			"later swap, but the writes touch", old().put("b", 2, 4).get("a", 10, 11).cas("a", "c", "a", 12, 13),
 			labelStale,
 		},
+		{"write in the final phase proves no loss", overwritten().put("c", 20, 21).inFinalPhase(), labelStale},
 		{"observer swaps", old().put("b", 3, 4).cas("a", "c", "a", 10, 11), "lost update"},
 		{"observer is a rejected cas", old().put("b", 3, 4).cas("x", "c", "a", 10, 11).get("b", 12, 13), labelStale},
-		{"only a read proves the newer write", old().put("b", 3, 20).get("a", 10, 11).get("b", 4, 5), labelNonMonotonic},
+		{
+			"only a read proves the newer write",
+			old().put("b", 3, 20).get("a", 10, 11).get("b", 4, 5), labelNonMonotonic,
+		},
 		{
 			"unacknowledged write is missed by a swap and a final read",
 			old().put("b", 3, 4).asUnknown().get("a", 10, 11).inFinalPhase().get("b", 4, 5).cas("a", "c", "a", 12, 13),
@@ -51,6 +56,10 @@ func TestLateObservationIsLabeledByWhatBecameOfTheNewerWrite(t *testing.T) {
 		{"put was shown by the same node", overwritten().onNode("n").get("b", 5, 6).onNode("n"), labelStale},
 
 		{"tombstone was shown by the same node", tombstone().get("t", 5, 6).onNode("n"), resurrected},
+		{
+			"same node only ran the delete",
+			old().del("t", 3, 4).onNode("n").get("a", 10, 12).onNode("n").get("t", 5, 6), labelStale,
+		},
 		{"tombstone was shown by another node", tombstone().get("t", 5, 6), labelStale},
 		{"tombstone was shown as the observer was called", tombstone().get("t", 5, 10).onNode("n"), labelStale},
 		{
@@ -77,7 +86,8 @@ func TestLateObservationIsLabeledByWhatBecameOfTheNewerWrite(t *testing.T) {
 }
 
 func TestLabelsOfOutdatedReadsSortAfterAllOthers(t *testing.T) {
-	for label, want := range map[string]int{labelStale: 1, labelNonMonotonic: 1, labelLostWrite: 0, "phantom value": 0} {
+	ranks := map[string]int{labelStale: 1, labelNonMonotonic: 1, labelLostWrite: 0, "phantom value": 0}
+	for label, want := range ranks {
 		if got := labelRank(label); got != want {
 			t.Errorf("labelRank(%q) = %d, want %d", label, got, want)
 		}

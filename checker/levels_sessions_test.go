@@ -140,3 +140,26 @@ func TestReadsAreMatchedToTheNumberOfTheirWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestLargestStalenessNeedNotBeTheLast(t *testing.T) {
+	h := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 7, 8).get("a", 9, 10).get("b", 11, 12)
+	if got := levelOfAllReads(h).StaleMax; got != 6e6 {
+		t.Errorf("the largest staleness is %d ns, want 6 ms", got)
+	}
+}
+
+func TestLevelsAreSortedByReadMode(t *testing.T) {
+	h := newTestHistory().get("-", 0, 1).onNode("c").get("-", 2, 3).onNode("b").get("-", 4, 5).onNode("a")
+	got := Levels(h.ops, func(o *history.Op) string { return o.Node })
+	if want := []Level{{Mode: "a", Reads: 1}, {Mode: "b", Reads: 1}, {Mode: "c", Reads: 1}}; !slices.Equal(got, want) {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+}
+
+func TestNoReadIsMeasuredAfterTheContextHasEnded(t *testing.T) {
+	all := newLevelAccumulator(func(*history.Op) string { return "all" }, 1)
+	all.add(canceledCheckContext(t), newTestHistory().get("-", 0, 1).ops)
+	if got := all.result(); len(got) > 0 {
+		t.Errorf("%+v, want no levels", got)
+	}
+}

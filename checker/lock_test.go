@@ -88,6 +88,7 @@ func TestLockRuleComparesCompletedSwapsWithPossibleOnes(t *testing.T) {
 	checkRuleHeadings(t, (*conflictFinder).findLockViolation, []ruleCase{
 		{"release is called as the acquisition returns", held().acquire(2, 2, 3).release(1, 3, 4), nil},
 		{"acquisition is called as the release returns", free().release(1, 0, 1).acquire(2, 1, 2), nil},
+		{"initial state is absent", newTestHistory().deleteToAbsent(-2, -1).byClient(-1, ""), nil},
 		{"rejected acquisition", held().cas("free", "held", "held", 2, 3), nil},
 		{"acquisition with unknown outcome", held().acquire(2, 2, 3).asUnknown().get("held", 4, 5), nil},
 		{"cas that expects an absent key", free().cas("-", "held", "-", 0, 1), nil},
@@ -131,4 +132,14 @@ func TestLockRuleComparesCompletedSwapsWithPossibleOnes(t *testing.T) {
 			"cas#4 acquired the lock although it was held: cas#3 and cas#2 had acquired it, with no release since",
 		}},
 	})
+}
+
+func TestLockHoldersAreSortedByReturnTime(t *testing.T) {
+	f := finderWithVersions(newTestHistory().acquire(1, 0, 9).acquire(2, 1, 8).acquire(3, 2, 7))
+	all := []*op{f.opWithID(1), f.opWithID(2), f.opWithID(3)}
+	got := f.lockHolders(all, all, nil, func(*op) bool { return true })
+	slices.Reverse(all)
+	if !slices.Equal(got, all) {
+		t.Errorf("holders are %v, want %v", got, all)
+	}
 }

@@ -36,7 +36,10 @@ func TestOnlineCheckerReportsAViolationAtTheOperationThatCompletesIt(t *testing.
 			"absent key", h().put("a", 0, 1).get("-", 2, 3),
 			`k7: absent and "a" must each precede the other, as operation 2 shows (get by client 2)`,
 		},
-		{"refused match", refusedMatch, "k7: the cas of operation 1 found absent and expected absent, and swapped: false"},
+		{
+			"refused match",
+			refusedMatch, "k7: the cas of operation 1 found absent and expected absent, and swapped: false",
+		},
 		{
 			"duplicate at the start of the searched suffix", h().get(list(maxSearchedSuffixBytes), 0, 1),
 			`k7: operation 1 found "+a" twice (get by client 1)`,

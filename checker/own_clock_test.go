@@ -2,6 +2,7 @@ package checker
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,17 @@ import (
 // bySameClient gives the last operation to the client of the operation before it.
 func (s *testHistory) bySameClient() *testHistory {
 	return s.byClient(s.ops[len(s.ops)-2].Client, "")
+}
+
+// repeatingZ adds two puts of "z", so that the values are not unique. They run from 10 to 13 ms.
+func (s *testHistory) repeatingZ() *testHistory { return s.put("z", 10, 11).put("z", 12, 13) }
+
+// paddedTo adds puts of unique values after 20 ms, until the history has n operations.
+func (s *testHistory) paddedTo(n int64) *testHistory {
+	for i := int64(len(s.ops)); i < n; i++ {
+		s.put(fmt.Sprint("p", i), 20+2*i, 21+2*i)
+	}
+	return s
 }
 
 func TestFineClockConvertsOnlyItsOwnTicks(t *testing.T) {
@@ -44,7 +56,10 @@ func TestBackToBackRunsAreFoundIfTheirOrderMatters(t *testing.T) {
 		{"unknown outcome ends a run", put().asUnknown().get("-", 5, 6).bySameClient(), ""},
 		{"three at one time", put().put("b", 5, 5).bySameClient().get("b", 5, 6).bySameClient(), "5:[0 1 2] "},
 		{"three at two times", put().put("b", 5, 6).bySameClient().get("b", 6, 7).bySameClient(), "5:[0 1] 6:[1 2] "},
-		{"listed in reverse", h().get("-", 5, 6).put("b", 5, 5).bySameClient().put("a", 0, 5).bySameClient(), "5:[2 1 0] "},
+		{
+			"listed in reverse",
+			h().get("-", 5, 6).put("b", 5, 5).bySameClient().put("a", 0, 5).bySameClient(), "5:[2 1 0] ",
+		},
 		{"unknown outcome is listed first", h().put("a", 5, 5).asUnknown().get("-", 5, 5).bySameClient(), "5:[1 0] "},
 		{
 			"three clients",
@@ -64,7 +79,8 @@ func TestBackToBackRunsAreFoundIfTheirOrderMatters(t *testing.T) {
 }
 
 func TestFineClockSeparatesOnlyTheOperationsOfARun(t *testing.T) {
-	h := newTestHistory().put("a", 0, 5).put("b", 5, 5).put("c", 5, 9).put("u", 5, 5).asUnknown().put("f", 7, 9).asFailed()
+	h := newTestHistory().put("a", 0, 5).put("b", 5, 5).put("c", 5, 9).put("u", 5, 5).asUnknown().
+		put("f", 7, 9).asFailed()
 	fine, clock := convertToFineClock(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1, 3}}})
 	// Each of the times 0, 5, 7 and 9 ms has three ticks.
 	got := map[int64][3]int64{}
@@ -86,14 +102,7 @@ func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
 	crossed := func() *testHistory {
 		return h().put("a", 1, 5).get("b", 5, 5).bySameClient().put("b", 1, 5).get("a", 5, 6).bySameClient()
 	}
-	// padded adds later puts of one value, until the history has n operations.
-	padded := func(hist *testHistory, n int) *testHistory {
-		for i := int64(len(hist.ops)); i < int64(n); i++ {
-			hist.put("z", 10+2*i, 11+2*i)
-		}
-		return hist
-	}
-	// harmless adds a client whose two reads at 5 ms can be ordered in any history that has a put of "a" from 1 to 5 ms.
+	// harmless adds a client whose two reads are consistent with a put of "a" from 1 to 5 ms.
 	harmless := func(hist *testHistory) *testHistory { return hist.get("-", 1, 5).get("a", 5, 9).bySameClient() }
 	missesOwnPut := func(hist *testHistory) *testHistory { return hist.put("a", 1, 5).get("-", 5, 6).bySameClient() }
 	for _, tt := range []struct {
@@ -114,11 +123,19 @@ func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
 			"aborted write observed [1 3] at 6", true,
 		},
 		{"two clients", crossed(), "not linearizable [1 3 2 4] at 6", true},
-		{"two clients and repeated values", padded(crossed(), 6), "not linearizable [1 3 2 4] at 6", false},
+		{"two clients and repeated values", crossed().repeatingZ(), "not linearizable [1 3 2 4] at 6", false},
 		{
-			"two clients may each miss the other's write",
-			padded(h().put("a", 1, 5).get("a", 5, 6).bySameClient().get("-", 1, 5).get("-", 5, 6).bySameClient().
-				put("b", 1, 5).put("c", 5, 9).bySameClient(), 8), "", true,
+			"longest key that is searched", crossed().repeatingZ().paddedTo(maxOrderSearchOps),
+			"not linearizable [1 3 2 4] at 6", false,
+		},
+		{
+			"longer key with unique values",
+			crossed().paddedTo(maxOrderSearchOps + 1), "not linearizable [1 3 2 4] at 6", true,
+		},
+		{
+			"three clients whose orders are compatible",
+			h().put("a", 1, 5).get("a", 5, 6).bySameClient().get("-", 1, 5).get("-", 5, 6).bySameClient().
+				put("b", 1, 5).put("c", 5, 9).bySameClient().repeatingZ(), "", true,
 		},
 	} {
 		runWithFrozenClock(t, tt.name, func(t *testing.T) {
@@ -146,7 +163,8 @@ func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
 
 func TestKeyWithBackToBackOperationsIsUndecidedWithoutTime(t *testing.T) {
 	h := newTestHistory().append("", 0, 5).get("-", 5, 6).bySameClient() // an empty element leaves only the search
-	if got := checkKey(keyInCallOrder(h), expiredBudget(t), backToBackClients{allClients: true}); got.verdict != Unknown {
+	got := checkKey(keyInCallOrder(h), expiredBudget(t), backToBackClients{allClients: true})
+	if got.verdict != Unknown {
 		t.Errorf("%s, want unknown", got.verdict)
 	}
 }
@@ -191,6 +209,61 @@ func TestOptionalSearchEndsAfter200msOrWithTheBudget(t *testing.T) {
 			if got := time.Until(newCheckBudget(t.Context(), Options{Budget: budget}).shortDeadline()); got != want {
 				t.Errorf("with a budget of %s: %s, want %s", budget, got, want)
 			}
+		}
+	})
+}
+
+func TestClientOrderIsNotViolatedByALegalSubset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestHistory
+		runs := []backToBackRun{{5e6, []int32{1, 2}}}
+		all := keyInCallOrder(h().put("a", 0, 5).get("-", 1, 5).get("-", 5, 6)).ops
+		if defaultBudget(t).violatesClientOrder(all, runs, []op{all[0], all[2]}) {
+			t.Error("a violation without the client's first operation")
+		}
+		all = keyInCallOrder(h().put("a", 0, 1).put("b", 2, 5).rejectedCAS("a", 5, 6).get("b", 7, 8)).ops
+		if defaultBudget(t).violatesClientOrder(all, runs, all) {
+			t.Error("a violation although the client's cas was rightly rejected")
+		}
+	})
+}
+
+func TestClientOrderOfUniqueValuesIsDecidedWithoutTimeForASearch(t *testing.T) {
+	all := keyInCallOrder(newTestHistory().put("a", 0, 5).get("-", 5, 6)).ops
+	if !expiredBudget(t).violatesClientOrder(all, []backToBackRun{{5e6, []int32{0, 1}}}, all) {
+		t.Error("no violation although a client missed its own write")
+	}
+}
+
+func TestUnshrunkClientOrderConflictListsALimitedNumberOfOperations(t *testing.T) {
+	h := newTestHistory().put("a", 0, 5).get("-", 5, 6).bySameClient().paddedTo(maxCounterexampleOps + 1)
+	c := expiredBudget(t).clientOrderConflict(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1}}})
+	if len(c.Ops) != maxCounterexampleOps {
+		t.Errorf("%d operations, want %d", len(c.Ops), maxCounterexampleOps)
+	}
+}
+
+func TestClientOrderVerdictsAgreeWithPorcupineInAnyInputOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(testSeed(t), 73))
+		config := generatorConfig{ops: 8, clients: 3, keys: 1, maxDuration: 3, alphabet: []string{"a", "b", "c"}}
+		for range 200 {
+			ops, _ := generateHistory(rng, config, staleRead)
+			// Interleave the clients differently. Each client's operations keep their order.
+			slices.SortStableFunc(ops, func(a, b Operation) int { return b.Client - a.Client })
+			if res := mustCheck(t, ops, Options{Workers: 1}); (res.Verdict == OK) != referenceCheck(ops) {
+				t.Fatalf("Check = %s, but porcupine disagrees\n%s", res.Verdict, formatHistory(ops))
+			}
+		}
+	})
+}
+
+// The block engine cannot check a cas that was rejected without a result, so the search must decide.
+func TestClientOrderCheckNoticesAWronglyRejectedCAS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := keyInCallOrder(newTestHistory().rejectedCAS("-", 0, 5).put("a", 5, 6).get("a", 7, 8)).ops
+		if !defaultBudget(t).violatesClientOrder(all, []backToBackRun{{5e6, []int32{0, 1}}}, all) {
+			t.Error("no violation although the key was absent until the client's own put")
 		}
 	})
 }

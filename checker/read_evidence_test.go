@@ -30,6 +30,7 @@ func TestOnlyReadsThatCouldShowAViolationCountAsEvidence(t *testing.T) {
 		{"absent key during a put", h().put("a", 0, 5).get("-", 5, 6), 0},
 		{"initial value", startingFrom("s").get("s", 0, 1), 0},
 		{"other than the initial value", startingFrom("s").put("a", 0, 1).get("a", 2, 3), 1},
+		{"other value during its write", startingFrom("s").put("a", 0, 5).get("a", 2, 3), 1},
 		{"absent instead of the initial value", startingFrom("s").deleteToAbsent(0, 5).get("-", 2, 3), 1},
 		{"swap of the absent key", h().cas("-", "a", "-", 0, 1), 1},
 		{"write after a delete", h().deleteToAbsent(0, 1).put("a", 2, 3), 0},

@@ -302,3 +302,17 @@ func TestRemovingAWriteFollowsDependenciesInAnyOrder(t *testing.T) {
 		t.Errorf("%v are left, want only the unrelated put", got)
 	}
 }
+
+func TestShortestIllegalPrefixGoesByReturnTime(t *testing.T) {
+	ops := keyInCallOrder(newTestHistory().get("-", 0, 9).get("-", 1, 2)).ops
+	if got, at := shortestIllegalPrefix(ops, func([]op) bool { return true }); at != 2e6 || len(got) != 1 {
+		t.Errorf("%v until %d ns, want the second read until 2 ms", opIDs(got), at)
+	}
+}
+
+func TestHistoryPrefixForgetsABoundThatComesFromALaterRead(t *testing.T) {
+	ops := finderWithVersions(newTestHistory().put("a", 0, 1).asUnknown().get("a", 5, 6)).ops
+	if got := historyPrefixAt(ops, 3e6); len(got) != 1 || got[0].ret != timeNever {
+		t.Errorf("%+v, want only the put, without a bound", got)
+	}
+}

@@ -3,8 +3,10 @@ package checker
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -19,7 +21,7 @@ func TestSurveyReturnsItsOperationsInTheOrderOfAdding(t *testing.T) {
 }
 
 func TestSurveyFillsBatchesAndPassesLongKeysAlone(t *testing.T) {
-	// Any two keys exceed a batch, so the store's random hash cannot change the grouping.
+	// Any two keys exceed the first batch size, so the store splits them apart whatever its random hash is.
 	h := newTestHistory()
 	for key, n := range map[string]int{"a": 2, "b": 3, "c": 4} {
 		for range n {
@@ -32,7 +34,6 @@ func TestSurveyFillsBatchesAndPassesLongKeysAlone(t *testing.T) {
 		want      []string
 	}{
 		{3, []string{"batch of 2", "batch of 3", "key c"}},
-		// The store keeps the parts from the first pass, one for each key.
 		{5, []string{"batch of 5", "batch of 4"}},
 		{9, []string{"batch of 9"}},
 	} {
@@ -77,6 +78,9 @@ func TestLongKeyIsLoadedWholeOnlyUpToTheLimit(t *testing.T) {
 			if whole := slices.Equal(res.Conflicts[0].Ops, []int64{1, 2, 21}); whole != (limit == len(h.ops)) {
 				t.Errorf("the conflict names %v; only the whole key shows the first overwrite", res.Conflicts[0].Ops)
 			}
+			if c := res.Conflicts[0]; c.Label != labelLostWrite || !slices.Contains(c.Ops, 21) {
+				t.Errorf("%s, want a lost write that names the final read", conflictHeading(c))
+			}
 			levels, err := s.Levels(t.Context(), func(*history.Op) string { return "all" })
 			if err != nil || len(levels) != 1 || levels[0].Reads != 1 || levels[0].VersionsMax != missed {
 				t.Errorf("Levels = %+v, %v; want one read that missed %d writes", levels, err, missed)
@@ -102,7 +106,7 @@ func TestSurveyChecksDurabilityOfKeysWithAmbiguousValues(t *testing.T) {
 		for _, batch := range []int{2, 10} {
 			s, res := checkStreamed(t, h.ops, batch, 0)
 			if d := s.Durability(); res.Verdict != OK || d.Verdict != Unknown || d.Acknowledged != 3 {
-				t.Errorf("batches of %d: %s and %+v; want ok, and undecided durability of 3 writes", batch, res.Verdict, d)
+				t.Errorf("batches of %d: %s and %+v; want ok, and 3 undecided writes", batch, res.Verdict, d)
 			}
 		}
 	})
@@ -113,5 +117,89 @@ func TestSurveyRelabelsConflictsOfAHistoryThatIsLoadedWhole(t *testing.T) {
 	s, res := checkStreamed(t, h.ops, 10, 10)
 	if got := lossSummary(s.Durability()); got != "lost [2]" || res.Conflicts[0].Label != labelLostWrite {
 		t.Errorf("%s, and %+v; want the loss of write 2", got, res.Conflicts)
+	}
+}
+
+// The window cannot decide repeated values, so it must not limit the conflicts to those near its position.
+func TestLongKeyWithRepeatedValuesIsCheckedWhole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestHistory().get("x", 0, 1).repeatingZ().paddedTo(20).get("y", 90, 91)
+		if _, res := checkStreamed(t, h.ops, 5, 0); res.Verdict != Illegal || res.Found != 2 {
+			t.Errorf("%s with %d conflicts, want both reads of unwritten values", res.Verdict, res.Found)
+		}
+	})
+}
+
+// The clock advances by a second whenever the check polls its context. The keys are checked from the shortest to the
+// longest, and the longest needs a search.
+func TestOnlySearchesAndExplanationsUseUpTheBudgetOfASurvey(t *testing.T) {
+	// keys adds n keys with the given number of puts. If repeat is set, all puts write the same value.
+	keys := func(h *testHistory, n, puts int, repeat bool) *testHistory {
+		for range n {
+			key := fmt.Sprint("key", len(h.ops))
+			for i := range int64(puts) {
+				value := fmt.Sprint("v", i)
+				if repeat {
+					value = "v"
+				}
+				h.put(value, 2*i, 2*i+1).onKeyNamed(key)
+			}
+		}
+		return h
+	}
+	h := newTestHistory
+	for _, tt := range []struct {
+		name string
+		hist *testHistory
+		want Verdict
+	}{
+		{"short keys with unique values", keys(h(), 40, 2, false), OK},
+		{"long keys with unique values", keys(h(), 40, 3, false), OK},
+		{"short keys with repeated values", keys(h(), 40, 2, true), Unknown},
+		{"a linear step does not return the used time", keys(keys(h(), 40, 2, true), 1, 3, false), Unknown},
+	} {
+		runWithFrozenClock(t, tt.name, func(t *testing.T) {
+			tt.hist.append("", 0, 1).append("a", 2, 3).get("a", 4, 5).get("a", 6, 7)
+			s := keyValueHolding(t, tt.hist).Survey
+			s.batchSize = 2
+			res, err := s.Check(slowContext{t.Context()}, Options{Budget: 20 * time.Second, Workers: 1})
+			longestUndecided := strings.Contains(res.Why, "key k7: time budget exceeded")
+			if err != nil || res.Verdict != tt.want || longestUndecided != (tt.want == Unknown) {
+				t.Errorf("%s (%s), %v; want the longest key to be %s", res.Verdict, res.Why, err, tt.want)
+			}
+		})
+	}
+}
+
+func TestSurveyReportsTheTimeSpentOnALongKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := keyValueHolding(t, putsInTurn(3)).Survey
+		s.batchSize = 2
+		if res, err := s.Check(slowContext{t.Context()}, Options{}); err != nil || res.CPU < time.Second {
+			t.Errorf("%s, %v; want at least the second of one poll", res.CPU, err)
+		}
+	})
+}
+
+func TestSurveyAllowsMorePagesOfIDsAsOperationsArrive(t *testing.T) {
+	h := newTestHistory().paddedTo(5000)
+	for i := range 17 { // together with the page of the small IDs, this is one more than a short history may use
+		h.ops[len(h.ops)-1-i].ID = int64(i+1) * 64 * bitmapWordsPerPage
+	}
+	if keyValueHolding(t, h).mayBeInvalid {
+		t.Error("the history would be loaded whole")
+	}
+}
+
+func TestSurveyGivesNoVerdictIfItsTemporaryFileCannotBeRead(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	h := newTestHistory()
+	for i := range int64(4) { // the store keeps the first 2 MB in memory
+		h.put(fmt.Sprint(i, strings.Repeat("x", 1<<20)), 2*i, 2*i+1)
+	}
+	k := keyValueHolding(t, h)
+	k.Close()
+	if res, err := k.Check(t.Context(), Options{}); err == nil {
+		t.Errorf("Check = %s, want an error", res.Verdict)
 	}
 }

@@ -32,9 +32,21 @@ func TestVersionsRecordTheirFirstReturnLastCallAndSuccessors(t *testing.T) {
 		want []string
 	}{
 		{"absent key is read", h().get("-", 0, 1).get("-", 2, 3), []string{"write 0: first 0, last 2"}},
-		{"delete makes absence ambiguous", h().deleteToAbsent(0, 1).get("-", 2, 3), []string{"write 1: first 1, last 1"}},
-		{"read ties with the write", h().put("a", 0, 1).get("a", 0, 1), []string{unreadAbsent, "write 1: first 2, last 2"}},
-		{"read follows the write", h().put("a", 0, 1).get("a", 2, 3), []string{unreadAbsent, "write 1: first 1, last 2"}},
+		{
+			"delete makes absence ambiguous",
+			h().deleteToAbsent(0, 1).get("-", 2, 3),
+			[]string{"write 1: first 1, last 1"},
+		},
+		{
+			"read ties with the write",
+			h().put("a", 0, 1).get("a", 0, 1),
+			[]string{unreadAbsent, "write 1: first 2, last 2"},
+		},
+		{
+			"read follows the write",
+			h().put("a", 0, 1).get("a", 2, 3),
+			[]string{unreadAbsent, "write 1: first 1, last 2"},
+		},
 		{
 			"value has two writers", h().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5),
 			[]string{unreadAbsent, "write 1: first 1, last 1", "write 2: first 2, last 2"},
@@ -49,7 +61,8 @@ func TestVersionsRecordTheirFirstReturnLastCallAndSuccessors(t *testing.T) {
 			[]string{"write 0: first 0, last 1, then 1 by 0", "write 1: first 1, last 2"},
 		},
 		{
-			"appends to a base", h().put("x", 0, 1).append("a", 2, 3).get("xa", 4, 5).append("b", 6, 7).get("xab", 8, 9),
+			"appends to a base",
+			h().put("x", 0, 1).append("a", 2, 3).get("xa", 4, 5).append("b", 6, 7).get("xab", 8, 9),
 			[]string{
 				unreadAbsent, "write 1: first 1, last 1, then 2 by 3", "write 2: first 2, last 3, then 4 by 5",
 				"write 4: first 4, last 5",
