@@ -548,7 +548,7 @@ func (f *conflictFinder) reportLateObservation(a, b *keyVersion, reader *op, bec
 	case proof == b.writer && b.writer.completed():
 		seen = fmt.Sprintf("%s had been acknowledged", f.nameWithValue(proof))
 	case proof == b.writer:
-		seen = fmt.Sprintf("%s had taken effect, as a read shows,", f.nameWithValue(proof))
+		seen = fmt.Sprintf("%s had taken effect, as a read shows", f.nameWithValue(proof))
 	default:
 		seen = fmt.Sprintf("%s had found %s", f.opName(proof), f.formatFound(proof.Result))
 	}

@@ -179,6 +179,21 @@ func TestVersionWithoutReadsIsProvenByAReadOfItsSuccessor(t *testing.T) {
 	}
 }
 
+// The first read proves that the put of "b" took effect, but returned before that put was called.
+func TestUnacknowledgedWriteIsNotDescribedAsAcknowledged(t *testing.T) {
+	h := newTestHistory().put("a", 2, 3).put("b", 5, 6).asUnknown().get("a", 8, 9).
+		get("c", 0, 1).cas("b", "c", "b", 0, 1).asUnknown()
+	f := finderWithVersions(h)
+	f.reportConflictingPair(f.versionByWriter[f.opWithID(1)], f.versionByWriter[f.opWithID(2)])
+	c := f.conflicts[0]
+	text, _, _ := strings.Cut(h.withTinyNames(c.Text), ";")
+	const want = `stale read [1 2 3] at 9: get#3 found "a" at least 3ms after put#2 of "b" had taken effect, ` +
+		"as a read shows"
+	if got := conflictHeading(c) + ": " + text; got != want {
+		t.Errorf("%s\nwant %s", got, want)
+	}
+}
+
 // withStrayResult gives the last operation an unknown outcome, together with a result that it cannot have returned.
 func (s *testHistory) withStrayResult(v string) *testHistory {
 	s.asUnknown().ops[len(s.ops)-1].Result = &v
