@@ -429,7 +429,7 @@ func (f *conflictFinder) findConflictingPairs() {
 }
 
 // reportConflictingPair reports versions a and b, which would each have to precede the other: a.minReturn < b.maxCall
-// and b.minReturn < a.maxCall.
+// and b.minReturn < a.maxCall. Only a can be the initial version.
 func (f *conflictFinder) reportConflictingPair(a, b *keyVersion) {
 	if f.outOfTime() || f.omitIfFull() {
 		return
@@ -437,11 +437,11 @@ func (f *conflictFinder) reportConflictingPair(a, b *keyVersion) {
 	// Use the earliest operations that prove the conflict.
 	x := b.firstCalledAfter(a.minReturn, nil)
 	z := a.firstCalledAfter(b.minReturn, nil)
-	if b.writer == nil || (a.writer != nil && x.Call > z.Call) {
+	if a.writer != nil && x.Call > z.Call {
 		a, b, x, z = b, a, z, x
 	}
-	if w := b.writer; w != nil && w.Call > a.minReturn {
-		x = w // prefer the writer, which the conflict names anyway
+	if b.writer.Call > a.minReturn {
+		x = b.writer // prefer the writer, which the conflict names anyway
 	}
 	since := f.opProvingVersionBefore(a, x.Call)
 	f.reportLateObservation(a, b, z, fmt.Sprintf("%s was visible before %s was called", f.describeVisibility(a, since),
@@ -529,7 +529,7 @@ func (f *conflictFinder) describeVisibility(a *keyVersion, since *op) string {
 // reportLateObservation reports that operation reader observed version a after version b had replaced it. If the same
 // operation is reported more than once, the explanation with the fewest operations is kept.
 func (f *conflictFinder) reportLateObservation(a, b *keyVersion, reader *op, because string, more ...*op) {
-	if b.writer != nil && b.writer.Value != nil && reader.observesState() &&
+	if b.writer.Value != nil && reader.observesState() &&
 		slices.Contains(f.values.parse(reader.Result).parts, *b.writer.Value) {
 		return // the value that was read includes b's write, so the read did not miss that write
 	}
@@ -640,8 +640,7 @@ func (f *conflictFinder) findMissingWrites() {
 				return
 			}
 			x := &f.ops[i]
-			if !x.mayWrite() || x.ret >= reader.Call || x.Call <= since || (x.Value != nil && inValue[*x.Value]) ||
-				(x.isDeleteToAbsent() && !p.hasBase) {
+			if !x.mayWrite() || x.ret >= reader.Call || x.Call <= since || (x.Value != nil && inValue[*x.Value]) {
 				continue
 			}
 			writeProof := f.opProvingWrite(x)
@@ -679,8 +678,7 @@ func (f *conflictFinder) findMissingWrites() {
 // appended elements, or if it does not identify its writes.
 func (f *conflictFinder) baseWriteTime(v string) (since int64, proof *op, ok bool) {
 	p := f.values.parse(&v)
-	if p.parseCount != 1 || len(p.parts) == 0 || (!p.hasBase && f.values.hasDeleteToAbsent) ||
-		(p.hasBase && len(p.parts) == 1) {
+	if p.parseCount != 1 || (!p.hasBase && f.values.hasDeleteToAbsent) || (p.hasBase && len(p.parts) == 1) {
 		return 0, nil, false
 	}
 	if !p.hasBase {

@@ -56,20 +56,20 @@ func (f *conflictFinder) isLost(x *op, a *keyVersion) bool {
 }
 
 // lateObservationLabel returns the label for operation reader, which observed version a after version b had replaced
-// it.
+// it. b is never the initial version, so it has a writer.
 func (f *conflictFinder) lateObservationLabel(a, b *keyVersion, reader *op) string {
 	switch {
 	case reader == a.writer:
 		return "read from the future"
 	case reader.Kind == history.CAS && reader.Swapped:
 		return "lost update"
-	case b.writer != nil && b.writer.Kind == history.Delete && b.maxCall < reader.Return &&
+	case b.writer.Kind == history.Delete && b.maxCall < reader.Return &&
 		(f.lostWrites[b.writer.ID] || f.nodeShowedDeletion(a, b, reader)):
 		// The old value came back after a delete, and no later read found the key deleted.
 		return "resurrected value"
-	case b.writer != nil && f.lostWrites[b.writer.ID]:
+	case f.lostWrites[b.writer.ID]:
 		return labelForLostWrite(b.writer)
-	case b.writer != nil && a.minReturn < b.writer.Call && f.isLost(b.writer, a):
+	case a.minReturn < b.writer.Call && f.isLost(b.writer, a):
 		// Without the comparison of the times, b's write might have preceded a's write.
 		return labelForLostWrite(b.writer)
 	case f.opProvingVersionBefore(b, reader.Call) != b.writer:

@@ -50,7 +50,7 @@ func (f *conflictFinder) findLockViolation() {
 		}
 		switch before := done[:n]; {
 		case doneCount[true] > calledCount[false]+1:
-			holders := f.lockHolders(before, called[:next], swap, acquires)
+			holders := f.lockHolders(before, called[:next], acquires)
 			if len(holders) == 0 {
 				return
 			}
@@ -71,12 +71,12 @@ func (f *conflictFinder) findLockViolation() {
 	}
 }
 
-// lockHolders returns the acquisitions in before whose client had not begun to release the lock when the operation
-// acquisition returned.
-func (f *conflictFinder) lockHolders(before, called []*op, acquisition *op, acquires func(*op) bool) []*op {
+// lockHolders returns the acquisitions in before whose client has not begun a later release among the operations in
+// called.
+func (f *conflictFinder) lockHolders(before, called []*op, acquires func(*op) bool) []*op {
 	holds := map[int]*op{} // each client's last acquisition
 	for _, o := range before {
-		if o != acquisition && acquires(o) {
+		if acquires(o) {
 			holds[o.Client] = o
 		}
 	}

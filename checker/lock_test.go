@@ -137,7 +137,7 @@ func TestLockRuleComparesCompletedSwapsWithPossibleOnes(t *testing.T) {
 func TestLockHoldersAreSortedByReturnTime(t *testing.T) {
 	f := finderWithVersions(newTestHistory().acquire(1, 0, 9).acquire(2, 1, 8).acquire(3, 2, 7))
 	all := []*op{f.opWithID(1), f.opWithID(2), f.opWithID(3)}
-	got := f.lockHolders(all, all, nil, func(*op) bool { return true })
+	got := f.lockHolders(all, all, func(*op) bool { return true })
 	slices.Reverse(all)
 	if !slices.Equal(got, all) {
 		t.Errorf("holders are %v, want %v", got, all)

@@ -244,7 +244,7 @@ func (k *onlineKey) addToBucket(span *versionSpan, bucketLimit int) {
 		top[1] = span
 	case top[0].maxCall < top[1].maxCall && top[0].maxCall < span.maxCall:
 		top[0] = span
-	case top[0].maxCall >= top[1].maxCall && top[1].maxCall < span.maxCall:
+	case top[1].maxCall < span.maxCall:
 		top[1] = span
 	}
 }

@@ -183,7 +183,7 @@ func checkKey(k *keyHistory, l *checkBudget, backToBack backToBackClients) keyRe
 				runs = append(runs, all[i])
 			}
 		}
-		if (n > 0 && len(runs) == 0) || l.ctx.Err() != nil {
+		if len(runs) == 0 || l.ctx.Err() != nil {
 			break
 		}
 		fine, c := convertToFineClock(k, runs)
