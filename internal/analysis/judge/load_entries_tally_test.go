@@ -134,7 +134,7 @@ func TestLoadEntryIsVerifiedOnlyIfOfferedAsRequested(t *testing.T) {
 		rec := newBurstRecord(tt.counts...)
 		tt.modify(rec)
 		e := rec.verifyLoadEntries(nil)[0]
-		checkSameValue(t, tt.name, outcome{e.Verified, e.Why}, tt.want)
+		checkWholeValue(t, tt.name, outcome{e.Verified, e.Why}, tt.want)
 	}
 }
 
@@ -147,7 +147,7 @@ func TestLoadEntryReportsRatesOfEachSecond(t *testing.T) {
 	rates := func(offered float64) run.LoadRates {
 		return run.LoadRates{RequestedPerS: 100, OfferedPerS: offered, SentPerS: 100}
 	}
-	checkSameValue(t, "entries", rec.verifyLoadEntries(nil), []run.LoadEntry{{
+	checkWholeValue(t, "entries", rec.verifyLoadEntries(nil), []run.LoadEntry{{
 		ID: "l1", Name: "burst", Requested: "rate 2x", Start: s, End: 3500 * ms, Verified: run.BitYes,
 		Why:       "offered 102/s (requested 100/s), within 5.0 % in each second",
 		LoadRates: rates(102), Deviation: 0.05, Recovery: -1,
@@ -160,9 +160,9 @@ func TestOnlyLoadEntryThatRanHasRecoveryTime(t *testing.T) {
 	rec := newBurstRecord(20, 20, 20, 20, 20)
 	entries := []run.LoadEntry{{Start: 2 * s, End: 3 * s, Recovery: 7}, {Start: 3 * s, End: 3 * s, Recovery: 7}}
 	original := slices.Clone(entries)
-	checkSameValue(t, "result", rec.withRecoveryTimes(entries, []run.Phase{phaseBetween("baseline", s, 2*s)}),
+	checkWholeValue(t, "result", rec.withRecoveryTimes(entries, []run.Phase{phaseBetween("baseline", s, 2*s)}),
 		[]run.LoadEntry{{Start: 2 * s, End: 3 * s, Recovery: 0}, {Start: 3 * s, End: 3 * s, Recovery: -1}})
-	checkSameValue(t, "argument", entries, original)
+	checkWholeValue(t, "argument", entries, original)
 }
 
 func TestRequestedOperationsOfSlotAreSplitBetweenSeconds(t *testing.T) {
@@ -170,7 +170,7 @@ func TestRequestedOperationsOfSlotAreSplitBetweenSeconds(t *testing.T) {
 	tally := newLoadEntryTally(10*ms, 2010*ms)
 	tally.addRequested(plan.Load{Rate: 100, Mix: []plan.Share{{Kind: "put", P: 1}}})
 	got := []float64{tally.seconds[0].requested, tally.seconds[1].requested, tally.requested["put"]}
-	checkSameValue(t, "each second and all puts", got, []float64{100, 100, 200})
+	checkWholeValue(t, "each second and all puts", got, []float64{100, 100, 200})
 }
 
 func TestClosedLoopRequestsFirstAttemptsWithMixAtTheirDueTime(t *testing.T) {
@@ -189,7 +189,7 @@ func TestClosedLoopRequestsFirstAttemptsWithMixAtTheirDueTime(t *testing.T) {
 	want.seconds[0].requested = 1
 	want.seconds[1].requested = 1
 	want.requested = map[string]float64{"put": 1, "get": 1, hotKeyShareName: 0}
-	checkSameValue(t, "tally", got, want)
+	checkWholeValue(t, "tally", got, want)
 }
 
 func TestEachLoadEntryTakesItsShareOfWhatLaterEntriesLeave(t *testing.T) {
@@ -205,7 +205,7 @@ func TestEachLoadEntryTakesItsShareOfWhatLaterEntriesLeave(t *testing.T) {
 	tally := newLoadEntryTally(0, s)
 	tally.addRequestedShares(plan.Load{Mix: only("put"), Hot: 0.25}, slot, 64)
 	// The hot key gets half of the first entry's 32 operations, and a quarter of the other 32.
-	checkSameValue(t, "requested", tally.requested,
+	checkWholeValue(t, "requested", tally.requested,
 		map[string]float64{"get": 32, "cas": 16, "put": 16, hotKeyShareName: 24})
 }
 
@@ -246,7 +246,7 @@ func TestOperationIsOfferedWhenDueUnlessGeneratorStalled(t *testing.T) {
 			want.due = 1
 			want.observed["put"] = 1
 		}
-		checkSameValue(t, tt.name, got, want)
+		checkWholeValue(t, tt.name, got, want)
 	}
 }
 
@@ -273,8 +273,8 @@ func TestShareOfOperationsMayDifferOnlyBySamplingError(t *testing.T) {
 			observed: map[string]float64{tt.share: tt.observed},
 		}
 		var e run.LoadEntry
-		checkSameValue(t, tt.name, tally.verifyShares(&e, plan.LoadEntry{LoadChange: change}, 100), tt.mismatch)
-		checkSameValue(t, tt.name, e.Shares,
+		checkWholeValue(t, tt.name, tally.verifyShares(&e, plan.LoadEntry{LoadChange: change}, 100), tt.mismatch)
+		checkWholeValue(t, tt.name, e.Shares,
 			[]run.LoadShare{{Name: tt.share, Requested: tt.requested / 100, Offered: tt.observed / 100}})
 	}
 }

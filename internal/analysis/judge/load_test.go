@@ -64,7 +64,7 @@ func TestLoadIsStarvedIfGeneratorWasLateOrDroppedOperations(t *testing.T) {
 		if tt.why != "" {
 			want.Verdict = loadStarved
 		}
-		checkSameValue(t, tt.name, rec.assessLoad([]run.Phase{{Name: "baseline", End: 4 * s, Ops: tt.baseline}}), want)
+		checkWholeValue(t, tt.name, rec.assessLoad([]run.Phase{{Name: "baseline", End: 4 * s, Ops: tt.baseline}}), want)
 	}
 }
 
@@ -72,7 +72,7 @@ func TestLoadResultIncludesRatesAndRetries(t *testing.T) {
 	rec := recordEndingAt(4 * s)
 	rec.testbed.loadStart = &run.LoadStartData{RatePerS: 50, MaxPerS: 100}
 	rec.testbed.load = &run.LoadData{Pool: &run.PoolData{Retries: 7, Denied: 3}}
-	checkSameValue(t, "load", rec.assessLoad(nil),
+	checkWholeValue(t, "load", rec.assessLoad(nil),
 		run.Load{Verdict: loadOK, OfferedPerS: 50, MaxPerS: 100, Retries: 7, RetriesDenied: 3})
 }
 
@@ -83,11 +83,11 @@ func TestLatenessIsEstimatedFromBaselineIfGeneratorDidNotReport(t *testing.T) {
 		return o
 	}
 	rec := recordEndingAt(4*s, sentLate(0, s), sentLate(s, 2*ms), sentLate(3*s, s))
-	checkSameValue(t, "with a baseline", rec.assessLoad([]run.Phase{phaseBetween("baseline", s, 3*s)}), run.Load{
+	checkWholeValue(t, "with a baseline", rec.assessLoad([]run.Phase{phaseBetween("baseline", s, 3*s)}), run.Load{
 		Verdict:  loadOK,
 		Lateness: run.Quantiles{P50: 2 * ms, P90: 2 * ms, P99: 2 * ms, P999: 2 * ms, Max: 2 * ms, N: 1},
 	})
-	checkSameValue(t, "without a baseline", rec.assessLoad(nil), run.Load{Verdict: loadOK})
+	checkWholeValue(t, "without a baseline", rec.assessLoad(nil), run.Load{Verdict: loadOK})
 }
 
 func TestLoadThatWaitedForClientsSaysSo(t *testing.T) {
@@ -98,16 +98,16 @@ func TestLoadThatWaitedForClientsSaysSo(t *testing.T) {
 	rec.testbed.load = &run.LoadData{StillLeast: ms}
 	phases := []run.Phase{phaseBetween("fault", 0, 4*s)}
 	waited := []run.Waited{{Phase: "fault", DuePerS: 0.25, SentPerS: 0.25, Share: 0.75}}
-	checkSameValue(t, "load", rec.assessLoad(phases),
+	checkWholeValue(t, "load", rec.assessLoad(phases),
 		run.Load{Verdict: loadWaitedForClients, Waited: waited, Why: rec.explainClientLimit(waited, phases)})
 }
 
 func TestSaturatedBaselineStarvesLoadAndMakesHostNoisy(t *testing.T) {
 	const why = starvationMessage + "the baseline's operations timed out"
 	phases := []run.Phase{phaseBetween("baseline", 0, 4*s)}
-	checkSameValue(t, "load", newStarvedRecord().assessLoad(phases),
+	checkWholeValue(t, "load", newStarvedRecord().assessLoad(phases),
 		run.Load{Verdict: loadStarved, Why: why, Lateness: run.Quantiles{N: 1}})
-	checkSameValue(t, "host", newStarvedRecord().assessHost(phases), run.Noise{
+	checkWholeValue(t, "host", newStarvedRecord().assessHost(phases), run.Noise{
 		Noise: hostNoisy, Why: why, TestbedCPU: 0.75,
 		Cause: &run.NoiseCause{Metric: testbedCPUMetric, Period: "from 0s to 4s", End: 4 * s, Share: 0.75, Limit: 0.3},
 	})
@@ -154,7 +154,7 @@ func TestDiskStallExcusesOnlyComparisonsThatItMadeHarder(t *testing.T) {
 		}
 		p := parseExpectations(&rec.plan)[0]
 		tt.modify(rec, &p)
-		checkSameValue(t, tt.name, rec.diskStallExcuse(p), tt.want)
+		checkWholeValue(t, tt.name, rec.diskStallExcuse(p), tt.want)
 	}
 }
 
@@ -175,7 +175,7 @@ func TestSlowPhaseMattersOnlyIfComparisonDependsOnIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkSameValue(t, tt.text+", slow in "+tt.phase, isHarderIfPhaseIsSlow(sentence, tt.phase), tt.harder)
+		checkWholeValue(t, tt.text+", slow in "+tt.phase, isHarderIfPhaseIsSlow(sentence, tt.phase), tt.harder)
 	}
 }
 
@@ -191,7 +191,7 @@ func TestHostIsBlamedOnlyInJudgedPhasesThatNoFaultCanSlow(t *testing.T) {
 		{"fault", "cpu.limit", false},
 	} {
 		rec := &record{plan: plan.Plan{Faults: []plan.Fault{{Kind: tt.fault}}}}
-		checkSameValue(t, tt.phase+" with "+tt.fault,
+		checkWholeValue(t, tt.phase+" with "+tt.fault,
 			rec.isJudgedPhaseWithoutFaults(tt.phase, cpuHeavyFaultFamilies), tt.want)
 	}
 }
@@ -207,7 +207,7 @@ func TestLinkEmulatorOfOlderRunReportsFIFOScheduling(t *testing.T) {
 		{"a recorded policy", run.WireData{FIFO: true, Scheduling: "nice"}, "nice"},
 	} {
 		rec := &record{testbed: testbedEvents{linkEmulator: &tt.data}}
-		checkSameValue(t, tt.name, rec.linkEmulatorMetrics(), run.Wire{Scheduling: tt.want})
+		checkWholeValue(t, tt.name, rec.linkEmulatorMetrics(), run.Wire{Scheduling: tt.want})
 	}
 }
 
@@ -239,7 +239,7 @@ func TestTimingsAreDistrustedIfTestbedWasLateOrHostNoisy(t *testing.T) {
 		if tt.stallTimes {
 			rec.testbed.load = &run.LoadData{StillLeast: ms}
 		}
-		checkSameValue(t, tt.name, rec.findTimingProblem(&tt.res), tt.want)
+		checkWholeValue(t, tt.name, rec.findTimingProblem(&tt.res), tt.want)
 	}
 }
 
@@ -247,11 +247,11 @@ func TestStarvationAroundUnverifiedFaultStarvesLoad(t *testing.T) {
 	const why = starvationMessage + "the operations around f1 timed out"
 	faults := []run.Fault{{ID: "f1", Start: s, End: 3 * s, Bit: run.BitNo}}
 	res := run.Result{Faults: faults, Load: run.Load{Verdict: loadOK}}
-	checkSameValue(t, "finding", newStarvedRecord().findTimingProblem(&res),
+	checkWholeValue(t, "finding", newStarvedRecord().findTimingProblem(&res),
 		finding{run.TestbedLate, "testbed starved: " + why})
-	checkSameValue(t, "host", res.Host.Noise, hostNoisy)
+	checkWholeValue(t, "host", res.Host.Noise, hostNoisy)
 
 	res = run.Result{Faults: faults, Load: run.Load{Verdict: loadStarved, Why: "late"}}
-	checkSameValue(t, "an earlier reason is kept", newStarvedRecord().findTimingProblem(&res),
+	checkWholeValue(t, "an earlier reason is kept", newStarvedRecord().findTimingProblem(&res),
 		finding{run.TestbedLate, "testbed starved: late"})
 }

@@ -35,7 +35,7 @@ func TestOperationsAreSelectedByKindAndShard(t *testing.T) {
 		{"another shard", metric.Ops{Kind: "put", Shard: "0"}, put, false},
 		{"a dropped operation", metric.Ops{Kind: "get", Shard: "1"}, history.Op{}, true},
 	} {
-		checkSameValue(t, tt.name, rec.opFilter(tt.ops)(&tt.op), tt.want)
+		checkWholeValue(t, tt.name, rec.opFilter(tt.ops)(&tt.op), tt.want)
 	}
 }
 
@@ -48,20 +48,21 @@ func TestLatencyCountsFromDueTimeOrCall(t *testing.T) {
 	puts := metric.Ops{Kind: "put"}
 	firstReply := metric.Ops{Kind: "put", Answer: true}
 	rec := recordEndingAt(s, resent)
-	checkSameValue(t, "latency", slices.Collect(rec.latencies(puts, false, all)), []int64{90})
-	checkSameValue(t, "service time", slices.Collect(rec.latencies(puts, true, all)), []int64{70})
-	checkSameValue(t, "first reply", slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
+	checkWholeValue(t, "latency", slices.Collect(rec.latencies(puts, false, all)), []int64{90})
+	checkWholeValue(t, "service time", slices.Collect(rec.latencies(puts, true, all)), []int64{70})
+	checkWholeValue(t, "first reply", slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
 
 	rec.moreClients = &moreClientsModel{spans: []span{{0, s}}}
-	checkSameValue(t, "service time with more clients", slices.Collect(rec.latencies(puts, true, all)), []int64{90})
-	checkSameValue(t, "first reply with more clients", slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
+	checkWholeValue(t, "service time with more clients", slices.Collect(rec.latencies(puts, true, all)), []int64{90})
+	checkWholeValue(t, "first reply with more clients",
+		slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
 
 	rec = recordEndingAt(s, resent, unsentPutOp(20, 50))
-	checkSameValue(t, "unsent as recorded", slices.Collect(rec.latencies(puts, false, all)), []int64{90, 30})
-	checkSameValue(t, "unsent as slowest",
+	checkWholeValue(t, "unsent as recorded", slices.Collect(rec.latencies(puts, false, all)), []int64{90, 30})
+	checkWholeValue(t, "unsent as slowest",
 		slices.Collect(rec.withUnsentMode(unsentAsSlowest).latencies(puts, false, all)), []int64{90, math.MaxInt64})
 	for ns := range rec.latencies(puts, false, all) {
-		checkSameValue(t, "stopping after the first", ns, 90)
+		checkWholeValue(t, "stopping after the first", ns, 90)
 		break
 	}
 }
@@ -110,7 +111,7 @@ func TestOutcomesAreCountedWithLateAndQueuedOperations(t *testing.T) {
 		rec.unsentMode = tt.mode
 		rec.correction = tt.correction
 		got := rec.countOutcomes(metric.Ops{Kind: string(tt.op.Kind)}, []metric.Span{{End: s}})
-		checkSameValue(t, tt.name, got, tt.want)
+		checkWholeValue(t, tt.name, got, tt.want)
 	}
 }
 
@@ -118,9 +119,9 @@ func TestDroppedOperationsAreErrorsOnlyOfAllKinds(t *testing.T) {
 	rec := recordEndingAt(10*s, ackedPutOp(0, ms))
 	rec.dropped.Add(&history.Op{Outcome: history.Fail})
 	period := []metric.Span{{End: s}}
-	checkSameValue(t, "all", rec.countOutcomes(metric.Ops{Kind: allKinds}, period),
+	checkWholeValue(t, "all", rec.countOutcomes(metric.Ops{Kind: allKinds}, period),
 		metric.Counts{OK: 1, Fail: 1, Queued: 1})
-	checkSameValue(t, "put", rec.countOutcomes(metric.Ops{Kind: "put"}, period), metric.Counts{OK: 1})
+	checkWholeValue(t, "put", rec.countOutcomes(metric.Ops{Kind: "put"}, period), metric.Counts{OK: 1})
 }
 
 func TestBackgroundOperationsAreNeverLateOrQueued(t *testing.T) {
@@ -129,8 +130,8 @@ func TestBackgroundOperationsAreNeverLateOrQueued(t *testing.T) {
 	rec.backgroundOps.Add(&history.Op{Kind: history.Watch, Outcome: history.OK, Call: 2 * s, Return: 2*s + ms})
 	watches := metric.Ops{Kind: string(history.Watch)}
 	period := []metric.Span{{End: 3 * s}}
-	checkSameValue(t, "outcomes", rec.countOutcomes(watches, period), metric.Counts{OK: 1})
-	checkSameValue(t, "completed", rec.countCompleted(watches, period), 1)
+	checkWholeValue(t, "outcomes", rec.countOutcomes(watches, period), metric.Counts{OK: 1})
+	checkWholeValue(t, "completed", rec.countCompleted(watches, period), 1)
 }
 
 func TestThroughputCountsSuccessesThatReturnedInPeriod(t *testing.T) {
@@ -144,9 +145,9 @@ func TestThroughputCountsSuccessesThatReturnedInPeriod(t *testing.T) {
 	)
 	ops := metric.Ops{Kind: string(history.Transact)}
 	period := []metric.Span{{Start: s, End: 3 * s}}
-	checkSameValue(t, "as measured", rec.countCompleted(ops, period), 2)
+	checkWholeValue(t, "as measured", rec.countCompleted(ops, period), 2)
 	rec.moreClients = &moreClientsModel{spans: []span{{2 * s, 3 * s}}, replyFactor: 3}
-	checkSameValue(t, "with three times the replies in the last second", rec.countCompleted(ops, period), 4)
+	checkWholeValue(t, "with three times the replies in the last second", rec.countCompleted(ops, period), 4)
 }
 
 func TestLeaderChangeIsNewNodeOrTermAfterLoadStarted(t *testing.T) {
@@ -173,7 +174,7 @@ func TestLeaderChangeIsNewNodeOrTermAfterLoadStarted(t *testing.T) {
 		},
 	} {
 		rec := &record{testbed: testbedEvents{leaders: tt.leaders}}
-		checkSameValue(t, tt.name, rec.leaderChanges(), tt.want)
+		checkWholeValue(t, tt.name, rec.leaderChanges(), tt.want)
 	}
 }
 
@@ -186,11 +187,11 @@ func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
 		{at: 3 * s, node: "n3"},
 	}}}
 	period := []metric.Span{{Start: s, End: 3 * s}}
-	checkSameValue(t, "all shards", rec.countLeaderChanges("", period), 2)
-	checkSameValue(t, "one shard", rec.countLeaderChanges("1", period), 1)
-	checkSameValue(t, "a shard without changes", rec.countLeaderChanges("2", period), 0)
+	checkWholeValue(t, "all shards", rec.countLeaderChanges("", period), 2)
+	checkWholeValue(t, "one shard", rec.countLeaderChanges("1", period), 1)
+	checkWholeValue(t, "a shard without changes", rec.countLeaderChanges("2", period), 0)
 	rec.correction = &correction{afterNodeStalls: []span{{s, 2 * s}}}
-	checkSameValue(t, "without a change that a stall explains", rec.countLeaderChanges("", period), 1)
+	checkWholeValue(t, "without a change that a stall explains", rec.countLeaderChanges("", period), 1)
 }
 
 func TestMetricSourceUsesWholeSummariesOnlyForToolThatPrintsThem(t *testing.T) {
@@ -222,7 +223,7 @@ func TestMetricSourceUsesWholeSummariesOnlyForToolThatPrintsThem(t *testing.T) {
 		period := []metric.Span{{End: s}}
 		latencies := slices.Collect(src.Latencies(all, false, period))
 		got := outcome{src.Interval, src.Completed(all, period), latencies, src.Load}
-		checkSameValue(t, tt.name, got, tt.want)
+		checkWholeValue(t, tt.name, got, tt.want)
 	}
 }
 
@@ -232,8 +233,8 @@ func TestMetricSourceHasRecoveryAndMarksFaultsOfFailedStore(t *testing.T) {
 	rec.testbed.storeFailure = &run.FailureData{}
 	res := &run.Result{Faults: []run.Fault{{ID: "f1", Start: s, End: 2 * s}}, Recovery: &run.Recovery{Class: run.Stuck}}
 	src := (&judgement{rec: rec, res: res}).metricSource()
-	checkSameValue(t, "faults", src.Faults,
+	checkWholeValue(t, "faults", src.Faults,
 		[]metric.Fault{{Fault: run.Fault{ID: "f1", Start: s, End: 2 * s, NotBack: true, Recovery: -1}, Fired: true}})
-	checkSameValue(t, "recovery", src.Recovery, res.Recovery)
-	checkSameValue(t, "load", src.Load, plan.Source{Scheduled: true, Keyed: true, Adjustable: true, PerRequest: true})
+	checkWholeValue(t, "recovery", src.Recovery, res.Recovery)
+	checkWholeValue(t, "load", src.Load, plan.Source{Scheduled: true, Keyed: true, Adjustable: true, PerRequest: true})
 }

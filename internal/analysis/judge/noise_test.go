@@ -104,7 +104,7 @@ func TestHostIsJudgedByWorstPhaseOfEachMeasurement(t *testing.T) {
 		rec := recordEndingAt(8 * s)
 		rec.testbed.hostPhases = tt.host
 		rec.plan.Faults = []plan.Fault{{Kind: tt.fault}}
-		checkSameValue(t, tt.name, rec.assessHost(phases), tt.want)
+		checkWholeValue(t, tt.name, rec.assessHost(phases), tt.want)
 	}
 }
 
@@ -130,7 +130,7 @@ func TestHostIsUnknownIfJudgedPhaseWasNotMeasured(t *testing.T) {
 		rec := recordEndingAt(8 * s)
 		rec.testbed.load = &run.LoadData{StillLeast: ms}
 		rec.testbed.hostPhases = []hostPhaseData{tt.host}
-		checkSameValue(t, tt.name, rec.assessHost([]run.Phase{tt.phase}), tt.want)
+		checkWholeValue(t, tt.name, rec.assessHost([]run.Phase{tt.phase}), tt.want)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestNoisyHostNamesExpectationThatNoiseMayHaveChanged(t *testing.T) {
 	n := noiseMeasurement{run.NoiseCause{Expectation: "errors = 0"}, "busy"}
 	var got run.Noise
 	n.markNoisy(&got)
-	checkSameValue(t, "host", got, run.Noise{
+	checkWholeValue(t, "host", got, run.Noise{
 		Noise: hostNoisy, Why: `busy, which may have changed the result of "errors = 0"`, Cause: &n.NoiseCause,
 	})
 }
@@ -168,7 +168,7 @@ func TestBusyHostExcusesMissedExpectationAboveLowerLimit(t *testing.T) {
 		if tt.why != "" {
 			want = finding{run.HostBusy, tt.why}
 		}
-		checkSameValue(t, tt.name, rec.busyHostExcuse(), want)
+		checkWholeValue(t, tt.name, rec.busyHostExcuse(), want)
 	}
 }
 

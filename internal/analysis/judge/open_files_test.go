@@ -91,7 +91,7 @@ func TestOpenFileLimitExcusesOnlyFailureThatMentionsIt(t *testing.T) {
 		rec := &record{plan: plan.Plan{Target: tt.target}}
 		rec.manifest.Host.FileLimit = tt.limit
 		(&judgement{rec: rec, res: &tt.res}).excuseFileLimit()
-		checkSameValue(t, tt.name, tt.res.Reason == run.FileLimit, tt.excused)
+		checkWholeValue(t, tt.name, tt.res.Reason == run.FileLimit, tt.excused)
 	}
 }
 
@@ -108,7 +108,7 @@ func TestOpenFileLimitMakesOnlyHangUnknown(t *testing.T) {
 			Progress: run.Progress{Verdict: verdict, Why: "no writes"},
 		}
 		(&judgement{rec: rec, res: &res}).excuseFileLimit()
-		checkSameValue(t, verdict, res, run.Result{
+		checkWholeValue(t, verdict, res, run.Result{
 			Verdict: run.Inconclusive, ExitCode: run.Inconclusive.ExitCode(), Reason: run.FileLimit,
 			Why: why + ", which may explain this: too many open files", Progress: want,
 		})

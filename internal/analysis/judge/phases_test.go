@@ -66,7 +66,7 @@ func TestPhaseLastsUntilNextPhaseOrEndOfLoad(t *testing.T) {
 		for i := range got {
 			got[i].Ops = nil
 		}
-		checkSameValue(t, tt.name, got, tt.want)
+		checkWholeValue(t, tt.name, got, tt.want)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestFaultPhaseIsInsertedIfRecoveryWaitedForFaultOrAction(t *testing.T) {
 		{"a planned fault phase", withFault, fired(5 * s), withFault},
 		{"no earlier phase", planned[2:], fired(5 * s), faultFrom(5 * s)[2:]},
 	} {
-		checkSameValue(t, tt.name, withFaultPhase(slices.Clone(tt.phases), []run.Event{tt.event}), tt.want)
+		checkWholeValue(t, tt.name, withFaultPhase(slices.Clone(tt.phases), []run.Event{tt.event}), tt.want)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestBaselineLastsUntilTriggerFiresOrAnotherEntryStarts(t *testing.T) {
 	} {
 		rec := &record{events: tt.events}
 		rec.plan.Load.Entries = tt.entries
-		checkSameValue(t, tt.name, rec.extendBaselineToTrigger(slices.Clone(tt.phases)), tt.want)
+		checkWholeValue(t, tt.name, rec.extendBaselineToTrigger(slices.Clone(tt.phases)), tt.want)
 	}
 }
 
@@ -166,7 +166,7 @@ func TestLoadEndsAsPlannedUnlessAnEventEndsOrDelaysIt(t *testing.T) {
 		rec := recordEndingAt(0, ackedPutOp(s, 4*s), ackedPutOp(2*s, 3*s))
 		rec.events = tt.events
 		rec.plan.Phases = tt.phases
-		checkSameValue(t, tt.name, rec.loadEnd(), tt.want)
+		checkWholeValue(t, tt.name, rec.loadEnd(), tt.want)
 	}
 }
 
@@ -209,8 +209,8 @@ func TestNumbersCountOperationWhereItWasDueAndRateWhereItCompleted(t *testing.T)
 			want[string(tt.op.Kind)] = tt.want
 		}
 		kinds, shards := Numbers(rec.measuredOps, rec.index().deadline, 1, s, 3*s)
-		checkSameValue(t, tt.name, kinds, want)
-		checkSameValue(t, tt.name+": shards", shards, nil)
+		checkWholeValue(t, tt.name, kinds, want)
+		checkWholeValue(t, tt.name+": shards", shards, nil)
 	}
 }
 
@@ -219,7 +219,7 @@ func TestIntervalSummariesGiveMeanLatencyAndNoQuantiles(t *testing.T) {
 	for _, latency := range []int64{2 * ms, 6 * ms} {
 		tally.add(new(onTimeOp(history.IntervalMean, history.OK, s, s+latency)), Deadline{})
 	}
-	checkSameValue(t, "metrics of an empty interval", tally.metrics(0), run.Ops{OK: 2, Mean: 4 * ms})
+	checkWholeValue(t, "metrics of an empty interval", tally.metrics(0), run.Ops{OK: 2, Mean: 4 * ms})
 }
 
 func TestNumbersAreSplitByShard(t *testing.T) {
@@ -231,7 +231,7 @@ func TestNumbersAreSplitByShard(t *testing.T) {
 	for _, shard := range shards {
 		rates = append(rates, shard.Rate)
 	}
-	checkSameValue(t, "total rate and rate of each shard", rates, []float64{3, 1, 2})
+	checkWholeValue(t, "total rate and rate of each shard", rates, []float64{3, 1, 2})
 }
 
 func TestFaultResultSummarizesEventsOfFault(t *testing.T) {
@@ -333,7 +333,7 @@ func TestFaultResultSummarizesEventsOfFault(t *testing.T) {
 			Requested: map[string]any{"op": "fsync"}, Bit: run.BitUnmeasured, Healed: run.HealedNo, Recovery: -1,
 		}
 		tt.want(&want)
-		checkSameValue(t, tt.name, rec.faultResults(nil), []run.Fault{want})
+		checkWholeValue(t, tt.name, rec.faultResults(nil), []run.Fault{want})
 	}
 }
 
@@ -370,7 +370,7 @@ func TestOnlyInjectedAndHealedFaultHasRecoveryTime(t *testing.T) {
 			run.Event{T: 10 * s, Type: run.LoadEnded})
 		rec.plan.Phases = []plan.Phase{{End: 10 * time.Second}}
 		f := rec.faultResults([]run.Phase{phaseBetween("baseline", 0, 2*s)})[0]
-		checkSameValue(t, tt.name, outcome{f.Why, f.End, f.Restart, f.Recovery}, tt.want)
+		checkWholeValue(t, tt.name, outcome{f.Why, f.End, f.Restart, f.Recovery}, tt.want)
 	}
 }
 
@@ -402,6 +402,6 @@ func TestRestartTimeIsLongestStartOfFaultsNodes(t *testing.T) {
 	} {
 		rec := &record{events: tt.events}
 		f := run.Fault{Kind: tt.kind, Nodes: []string{"n1", "n2"}, Start: 2 * s, End: 6 * s}
-		checkSameValue(t, tt.name, rec.restartTime(&f), tt.want)
+		checkWholeValue(t, tt.name, rec.restartTime(&f), tt.want)
 	}
 }

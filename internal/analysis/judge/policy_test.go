@@ -93,7 +93,7 @@ func TestDenialExplainsOnlyFailuresThatItCouldHaveCaused(t *testing.T) {
 		rec := recordEndingAt(10 * s)
 		rec.events = append(rec.events, tt.events...)
 		denial := run.Event{T: tt.at, Type: run.PolicyDenied, Data: run.Pack(run.DenialData{Nodes: true})}
-		checkSameValue(t, tt.name, (&judgement{rec: rec, res: &tt.res}).mayExplainVerdict(denial), tt.want)
+		checkWholeValue(t, tt.name, (&judgement{rec: rec, res: &tt.res}).mayExplainVerdict(denial), tt.want)
 	}
 }
 
@@ -106,6 +106,6 @@ func TestDenialMakesOnlyHangUnknown(t *testing.T) {
 		res := &run.Result{Verdict: run.Fail, Reason: run.NodeEnded}
 		res.Progress = run.Progress{Verdict: verdict, Why: "no writes"}
 		(&judgement{rec: &record{events: []run.Event{denial}}, res: res}).excuseHostPolicy()
-		checkSameValue(t, verdict, res.Progress, want)
+		checkWholeValue(t, verdict, res.Progress, want)
 	}
 }

@@ -102,13 +102,13 @@ func TestFaultsBeforeViolationUsesEarliestKnownTimeOfAnyCheck(t *testing.T) {
 		Consistency: run.Consistency{Violations: []run.Conflict{{}}},
 		Checks:      []run.Check{{Violations: []run.Conflict{{}, {At: 6}}}},
 	}
-	checkSameValue(t, "faults", faultsBeforeViolation(res), faults[:2])
+	checkWholeValue(t, "faults", faultsBeforeViolation(res), faults[:2])
 }
 
 func TestStrictPowerLossCaveatAppliesOnlyToBrokenGuarantee(t *testing.T) {
 	breach := run.Breach{Verdict: "not_promised", Text: "the store does not guarantee this"}
 	faults := []run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": 2.0}}}
-	checkSameValue(t, "breach", withStrictPowerLossCaveat(breach, faults), breach)
+	checkWholeValue(t, "breach", withStrictPowerLossCaveat(breach, faults), breach)
 }
 
 func TestPowerLossModelIsDescribedOverAllPowerLosses(t *testing.T) {
@@ -159,6 +159,6 @@ func TestPowerLossModelIsDescribedOverAllPowerLosses(t *testing.T) {
 			"this may require names: synced: rerun with names: ordered, and if that passes, this is " + gap,
 		},
 	} {
-		checkSameValue(t, tt.name, describePowerLossModel(tt.faults), tt.want)
+		checkWholeValue(t, tt.name, describePowerLossModel(tt.faults), tt.want)
 	}
 }

@@ -63,7 +63,7 @@ func TestWriteGapIsHangOnlyIfLongAndFaultFree(t *testing.T) {
 			judgedGap(neverAcked, progressStalled, "no write was acknowledged for 1s starting at 1s"),
 		},
 	} {
-		checkSameValue(t, tt.name, recordEndingAt(60*s).shardProgress(tt.wholeRun, tt.faultFree, "no write"), tt.want)
+		checkWholeValue(t, tt.name, recordEndingAt(60*s).shardProgress(tt.wholeRun, tt.faultFree, "no write"), tt.want)
 	}
 }
 
@@ -119,7 +119,7 @@ func TestWriteGapIsNoHangIfTestbedOrClientExplainsIt(t *testing.T) {
 		rec := recordEndingAt(60*s, tt.ops...)
 		rec.testbed.load = tt.load
 		rec.testbed.hostPhases = hostPhaseOfParts("recovery", tt.host)
-		checkSameValue(t, tt.name, rec.shardProgress(gap, []writeGapTracker{gap}, "no write"), tt.want)
+		checkWholeValue(t, tt.name, rec.shardProgress(gap, []writeGapTracker{gap}, "no write"), tt.want)
 	}
 }
 
@@ -127,12 +127,12 @@ func TestFirstOfLongestExcusedGapsIsReportedUnlessAnotherIsHang(t *testing.T) {
 	rec := recordEndingAt(60 * s)
 	rec.testbed.load = &run.LoadData{Still: []run.Still{{Start: 0, End: 40 * s}}}
 	gaps := []writeGapTracker{writeGapOf(0, 5*s, 3), writeGapOf(10*s, 16*s, 3), writeGapOf(20*s, 26*s, 3)}
-	checkSameValue(t, "all gaps are excused", rec.shardProgress(gaps[1], gaps, "no write"),
+	checkWholeValue(t, "all gaps are excused", rec.shardProgress(gaps[1], gaps, "no write"),
 		judgedGap(gaps[1], verdictUnknown, "no write was acknowledged for 6s starting at 10s, "+
 			"but the load generator itself stalled for 6s of that time"))
 
 	hang := writeGapOf(50*s, 55*s, 3)
-	checkSameValue(t, "a shorter gap is not excused", rec.shardProgress(gaps[1], append(gaps, hang), "no write"),
+	checkWholeValue(t, "a shorter gap is not excused", rec.shardProgress(gaps[1], append(gaps, hang), "no write"),
 		judgedGap(hang, progressHang, hangMessage("no write", "5s", "50s", 3)))
 }
 
@@ -146,11 +146,11 @@ func TestWriteGapWhileBacklogDrainsIsStall(t *testing.T) {
 	rec.plan.Load.Timeout = time.Second
 	rec.events = append(rec.events, run.Event{T: s, Type: run.FaultFired})
 	gap := writeGapOf(10*s, 16*s, 6)
-	checkSameValue(t, "the longest gap", rec.shardProgress(gap, []writeGapTracker{gap}, "no write"),
+	checkWholeValue(t, "the longest gap", rec.shardProgress(gap, []writeGapTracker{gap}, "no write"),
 		judgedGap(gap, progressStalled, "no write was acknowledged from 10s to 16s, while a backlog drained"))
 
 	longer := writeGapOf(30*s, 40*s, 9)
-	checkSameValue(t, "a longer gap during a fault", rec.shardProgress(longer, []writeGapTracker{gap}, "no write"),
+	checkWholeValue(t, "a longer gap during a fault", rec.shardProgress(longer, []writeGapTracker{gap}, "no write"),
 		judgedGap(longer, progressStalled, "no write was acknowledged for 10s starting at 30s"))
 }
 
@@ -183,13 +183,13 @@ func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
 			judgedGap(writeGapOf(0, 5*s, 3), progressHang, hangMessage("no write", "5s", "0s", 3)),
 		},
 	} {
-		checkSameValue(t, tt.name, recordEndingAt(tt.loadEnd, tt.ops...).assessProgress(nil), tt.want)
+		checkWholeValue(t, tt.name, recordEndingAt(tt.loadEnd, tt.ops...).assessProgress(nil), tt.want)
 	}
 }
 
 func TestHangIncludesTimeThatWritesWaitedAfterLoadEnded(t *testing.T) {
 	rec := recordEndingAt(10*s, ackedPutOp(7*s, 14*s), ackedPutOp(8*s, 14*s), ackedPutOp(9*s, 14*s))
-	checkSameValue(t, "progress", rec.assessProgress([]run.Fault{{Start: 13 * s, End: 14 * s, Healed: run.HealedYes}}),
+	checkWholeValue(t, "progress", rec.assessProgress([]run.Fault{{Start: 13 * s, End: 14 * s, Healed: run.HealedYes}}),
 		judgedGap(writeGapOf(7*s, 13*s, 3), progressHang, hangMessage("no write", "6s", "7s", 3)))
 }
 
@@ -222,7 +222,7 @@ func TestProgressReportsShardWithWorstVerdictAndThenLongestGap(t *testing.T) {
 		rec := recordEndingAt(10*s, all...)
 		rec.plan.Target.Config = map[string]string{"shards": "2"}
 		p := rec.assessProgress(nil)
-		checkSameValue(t, tt.name, outcome{p.Shard, p.Verdict}, tt.want)
+		checkWholeValue(t, tt.name, outcome{p.Shard, p.Verdict}, tt.want)
 	}
 }
 
@@ -249,7 +249,7 @@ func TestWriteGapLastsFromFirstUnansweredCallToNextAcknowledgement(t *testing.T)
 		{"a read", ops{onTimeOp(history.Get, history.OK, 110, 120)}, writeGapTracker{}},
 	} {
 		got := recordEndingAt(s, tt.ops...).writeGapsByShard(span{100, 200})
-		checkSameValue(t, tt.name, got, []writeGapTracker{tt.want})
+		checkWholeValue(t, tt.name, got, []writeGapTracker{tt.want})
 	}
 }
 
@@ -257,7 +257,7 @@ func TestWriteGapTrackerKeepsFirstAcknowledgementAcrossBatches(t *testing.T) {
 	var got writeGapTracker
 	got.addCallsAndAcks([]int64{1, 5}, []int64{2})
 	got.addCallsAndAcks([]int64{7}, []int64{9})
-	checkSameValue(t, "tracker", got, writeGapTracker{
+	checkWholeValue(t, "tracker", got, writeGapTracker{
 		longest: run.Progress{Start: 5, End: 9, Tried: 2}, anyAttempt: true, anyAck: true, firstAck: 2,
 	})
 }
@@ -286,7 +286,7 @@ func TestFaultFreeSpansExcludeFaultsAndStalledNodes(t *testing.T) {
 	} {
 		rec := recordEndingAt(10 * s)
 		rec.testbed.nodeStalls = tt.stalls
-		checkSameValue(t, tt.name, rec.faultFreeSpans(tt.faults), tt.want)
+		checkWholeValue(t, tt.name, rec.faultFreeSpans(tt.faults), tt.want)
 	}
 }
 
@@ -327,7 +327,7 @@ func TestReplicasAreComparedWithinTheirSetAtEqualLogIndex(t *testing.T) {
 		rec.testbed.replicas = tt.states
 		got := rec.compareReplicas()
 		got.States = nil
-		checkSameValue(t, tt.name, got, run.Replicas{Verdict: tt.verdict, Why: tt.why})
+		checkWholeValue(t, tt.name, got, run.Replicas{Verdict: tt.verdict, Why: tt.why})
 	}
 }
 
@@ -364,21 +364,21 @@ func TestOperationOverlapsFaultIfInFlightWhileFaultIsActive(t *testing.T) {
 		want := tt.fault
 		want.Overlap = tt.overlap
 		want.Answered = tt.answered
-		checkSameValue(t, tt.name, got[0], want)
+		checkWholeValue(t, tt.name, got[0], want)
 	}
 }
 
 func TestHangNamesItsShardIfThereAreSeveral(t *testing.T) {
 	rec := recordEndingAt(5*s, opsOnKey(keyOfSecondShard, timedOutPutsAt(0, s, 2*s)...)...)
 	rec.plan.Target.Config = map[string]string{"shards": "2"}
-	checkSameValue(t, "message", rec.assessProgress(nil).Why, hangMessage("no write to shard 1", "5s", "0s", 3))
+	checkWholeValue(t, "message", rec.assessProgress(nil).Why, hangMessage("no write to shard 1", "5s", "0s", 3))
 }
 
 func TestTimeInWhichNodeIsDownIsNotFaultFree(t *testing.T) {
 	rec := recordEndingAt(10 * s)
 	rec.events = append(rec.events,
 		run.Event{T: 2 * s, Type: run.NodeExited, Node: "n1"}, run.Event{T: 4 * s, Type: run.NodeReady, Node: "n1"})
-	checkSameValue(t, "periods", rec.faultFreeSpans(nil), []span{{0, 2 * s}, {4 * s, 10 * s}})
+	checkWholeValue(t, "periods", rec.faultFreeSpans(nil), []span{{0, 2 * s}, {4 * s, 10 * s}})
 }
 
 func TestWriteGapContinuesAcrossPartsOfLongHistory(t *testing.T) {
@@ -396,7 +396,7 @@ func TestWriteGapContinuesAcrossPartsOfLongHistory(t *testing.T) {
 	if len(rec.measuredOps.Cuts(0, 30*s)) == 0 {
 		t.Fatal("the history is too short to be split")
 	}
-	checkSameValue(t, "longest gap", rec.writeGapsByShard(span{0, 30 * s})[0].longest,
+	checkWholeValue(t, "longest gap", rec.writeGapsByShard(span{0, 30 * s})[0].longest,
 		run.Progress{Start: s, End: 30 * s, Tried: 29000})
 }
 

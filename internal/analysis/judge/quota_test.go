@@ -21,8 +21,8 @@ func TestQuotaThrottlingIsMeanOverPeriod(t *testing.T) {
 		{"above the limit", 0.125, true},
 	} {
 		got, exceeded := rec.measureQuotaThrottling([]span{{0, 4 * s}}, tt.limit)
-		checkSameValue(t, tt.name, exceeded, tt.exceeded)
-		checkSameValue(t, tt.name, got, noiseMeasurement{
+		checkWholeValue(t, tt.name, exceeded, tt.exceeded)
+		checkWholeValue(t, tt.name, got, noiseMeasurement{
 			run.NoiseCause{Metric: run.OuterQuota, Period: "from 0s to 4s", End: 4 * s, Share: 0.25, Limit: tt.limit},
 			"a quota of 1 CPU throttled brownout for 1s from 0s to 4s (25 % of the time)",
 		})
@@ -35,7 +35,7 @@ func TestQuotaThrottlingIsMeanOverPeriod(t *testing.T) {
 func TestIntervalThrottledAboveLimitIsDisturbance(t *testing.T) {
 	rec := &record{}
 	rec.testbed.hostPhases = hostPhaseOfParts("fault", throttledHostPart(0, s, 0.01), throttledHostPart(s, 3*s, 0.5))
-	checkSameValue(t, "disturbances", rec.quotaStalls(), []disturbance{{
+	checkWholeValue(t, "disturbances", rec.quotaStalls(), []disturbance{{
 		span: span{s, 3 * s}, source: sourceQuota, lostCPUShare: 0.5,
 		why: "a quota of 1 CPU throttled brownout for 1s from 1s to 3s (50 % of the time)",
 		cause: run.NoiseCause{

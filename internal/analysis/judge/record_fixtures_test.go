@@ -1,12 +1,6 @@
 package judge
 
 import (
-	"reflect"
-	"testing"
-
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
-
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -18,16 +12,6 @@ const (
 	keyOfFirstShard  = "b"
 	keyOfSecondShard = "a"
 )
-
-// checkSameValue reports an error unless got equals want. It compares unexported fields too, ignores rounding errors,
-// and treats nil and empty slices and maps alike.
-func checkSameValue[T any](t *testing.T, name string, got, want T) {
-	t.Helper()
-	allFields := cmp.Exporter(func(reflect.Type) bool { return true })
-	if d := cmp.Diff(want, got, allFields, cmpopts.EquateEmpty(), cmpopts.EquateApprox(1e-9, 0)); d != "" {
-		t.Errorf("%s (-want +got):\n%s", name, d)
-	}
-}
 
 // recordEndingAt returns a record with the given measured operations, and an empty plan. Its load ends at loadEnd.
 func recordEndingAt(loadEnd int64, ops ...history.Op) *record {

@@ -46,7 +46,7 @@ func TestRecordingCountsOnlyItsOwnTimeSlices(t *testing.T) {
 		r := mustOpenRecording(t, st, run.Result{})
 		all := metric.Ops{Kind: allKinds}
 		period := []metric.Span{{End: 4 * s}}
-		checkSameValue(t, tt.name, outcome{
+		checkWholeValue(t, tt.name, outcome{
 			r.Count(all, period).OK, r.Completed(all, period),
 			int64(len(slices.Collect(r.Latencies(all, false, period)))),
 			int64(len(slices.Collect(r.Means(all, false, period)))),
@@ -64,7 +64,7 @@ func TestRecordingCountsDroppedOperationsAndLoadEntries(t *testing.T) {
 		LoadEntries: []run.LoadEntry{{ID: "l1", Start: 8 * s, End: 9 * s, Recovery: 7}},
 	}
 	r := mustOpenRecording(t, st, res, metric.Query{Metric: metric.Metric{Name: metric.Recover}})
-	checkSameValue(t, "failures", r.Count(metric.Ops{Kind: allKinds}, []metric.Span{{End: s}}).Fail, 1)
+	checkWholeValue(t, "failures", r.Count(metric.Ops{Kind: allKinds}, []metric.Span{{End: s}}).Fail, 1)
 	if len(r.Faults) != 1 || r.Faults[0].ID != "l1" || r.Faults[0].Recovery != 0 {
 		t.Errorf("entries %+v, want l1 with a recomputed recovery time of 0", r.Faults)
 	}
@@ -77,8 +77,8 @@ func TestRecordingOfLoadToolUsesCapturedLatenciesAndPartsOfIntervals(t *testing.
 		ID: 9000, Kind: history.ToolRequest, Outcome: history.OK, Return: 7 * ms, Phase: history.Background, Data: "{}",
 	})
 	r := mustOpenRecording(t, st, run.Result{Load: run.Load{Tool: &tool}})
-	checkSameValue(t, "interval", r.Interval, 0)
-	checkSameValue(t, "latencies",
+	checkWholeValue(t, "interval", r.Interval, 0)
+	checkWholeValue(t, "latencies",
 		slices.Collect(r.Latencies(metric.Ops{Kind: allKinds}, false, []metric.Span{{End: s}})), []int64{7 * ms})
 }
 
@@ -94,7 +94,7 @@ func TestRecordingNeedsManifestOnlyForOperationsThatCheckerDerives(t *testing.T)
 	} {
 		st := newHealthyRun()
 		query := metric.Query{Metric: tt.metric}
-		checkSameValue(t, tt.name, mustOpenRecording(t, st, run.Result{}, query).Scheduled().Len(), 600)
+		checkWholeValue(t, tt.name, mustOpenRecording(t, st, run.Result{}, query).Scheduled().Len(), 600)
 
 		files := st.files(t)
 		delete(files, run.ManifestFile)
@@ -122,14 +122,14 @@ func TestRecordingYieldsSelectedOperationsOfLoadOrBackground(t *testing.T) {
 		}
 		return out
 	}
-	checkSameValue(t, "puts", calls(history.Put, 9), []int64{1, 3})
-	checkSameValue(t, "the first put", calls(history.Put, 1), []int64{1})
-	checkSameValue(t, "watches", calls(history.Watch, 9), []int64{4})
+	checkWholeValue(t, "puts", calls(history.Put, 9), []int64{1, 3})
+	checkWholeValue(t, "the first put", calls(history.Put, 1), []int64{1})
+	checkWholeValue(t, "watches", calls(history.Watch, 9), []int64{4})
 
 	latencies := r.latencies(metric.Ops{Kind: "put"}, false, []metric.Span{period})
-	checkSameValue(t, "latencies of puts", slices.Collect(latencies), []int64{1, 3})
+	checkWholeValue(t, "latencies of puts", slices.Collect(latencies), []int64{1, 3})
 	for ns := range latencies {
-		checkSameValue(t, "latency of the first put", ns, 1)
+		checkWholeValue(t, "latency of the first put", ns, 1)
 		break
 	}
 }
@@ -148,7 +148,7 @@ func TestRecordedFailureTakesAtLeastTimeout(t *testing.T) {
 		{"the service time of an unknown outcome", history.Unknown, true, [2]int64{25, 100}},
 	} {
 		start, ns := r.Latency(&history.Op{Outcome: tt.outcome, Due: 10, Call: 25, Return: 30}, tt.service)
-		checkSameValue(t, tt.name, [2]int64{start, ns}, tt.want)
+		checkWholeValue(t, tt.name, [2]int64{start, ns}, tt.want)
 	}
 }
 
@@ -171,6 +171,6 @@ func TestOwnTimeSlicesStartAfterHandover(t *testing.T) {
 		},
 		{"up to the end of the handover", metric.Span{End: 1050 * ms}, nil},
 	} {
-		checkSameValue(t, tt.name, rec.ownTimeSlices([]metric.Span{tt.period}), tt.want)
+		checkWholeValue(t, tt.name, rec.ownTimeSlices([]metric.Span{tt.period}), tt.want)
 	}
 }

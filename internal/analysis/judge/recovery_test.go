@@ -82,7 +82,7 @@ func TestRecoveryIsClassifiedOnlyAfterFaultPhase(t *testing.T) {
 		res.Phases = tt.phases
 		res.Faults = []run.Fault{{Start: 4 * s}}
 		rec.classifyRecovery(res)
-		checkSameValue(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
+		checkWholeValue(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestFixSplitsRecoveryPhase(t *testing.T) {
 		rec, res := newOutageRun(11*s, refusedAttempt)
 		res.Fixes = tt.fixes
 		rec.classifyRecovery(res)
-		checkSameValue(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
+		checkWholeValue(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
 	}
 }
 
@@ -111,15 +111,15 @@ func TestSlowFinalReadProvesRetryStormOnlyAtEndOfRun(t *testing.T) {
 	rec.history.firstFinalReadAt = 60 * s
 	res.Progress = run.Progress{Verdict: progressHang, Start: 6 * s, End: 16 * s, Tried: 400}
 	rec.classifyRecovery(res)
-	checkSameValue(t, "without a fix", summarizeRecovery(res.Recovery), "metastable from 6s to 16s")
-	checkSameValue(t, "the hang", res.Progress, run.Progress{
+	checkWholeValue(t, "without a fix", summarizeRecovery(res.Recovery), "metastable from 6s to 16s")
+	checkWholeValue(t, "the hang", res.Progress, run.Progress{
 		Verdict: progressHang, Start: 6 * s, End: 16 * s, Tried: 400,
 		Why: "no write was acknowledged from 6s to 16s: the recovery is metastable: " + res.Recovery.Why,
 	})
 
 	res.Fixes = []run.Fix{{At: 11 * s}}
 	rec.classifyRecovery(res)
-	checkSameValue(t, "before a fix", summarizeRecovery(res.Recovery.BeforeFix), "unknown from 6s to 11s")
+	checkWholeValue(t, "before a fix", summarizeRecovery(res.Recovery.BeforeFix), "unknown from 6s to 11s")
 }
 
 func TestRecoveryClassUsesStateOfStoreAndClients(t *testing.T) {
@@ -219,7 +219,7 @@ func TestHangIsStallIfStoresQueueShrankUntilItRecovered(t *testing.T) {
 		rec.fsys = fstest.MapFS{run.TelemetryFile: tt.telemetry}
 		res.Progress = tt.progress
 		rec.classifyRecovery(res)
-		checkSameValue(t, tt.name, res.Progress, tt.want)
+		checkWholeValue(t, tt.name, res.Progress, tt.want)
 	}
 }
 
@@ -251,7 +251,7 @@ func TestOutageIsExplainedByCommonestErrorAndItsEnd(t *testing.T) {
 	} {
 		observed := recovery.Run{Start: 6 * s, End: 12 * s, Busy: tt.busy}
 		got := recordEndingAt(12*s, tt.ops...).explainOutage(observed, 10*s)
-		checkSameValue(t, tt.name, got, tt.want)
+		checkWholeValue(t, tt.name, got, tt.want)
 	}
 }
 
@@ -295,7 +295,7 @@ func TestFirstEntryIsEarliestFaultLoadEntryOrAction(t *testing.T) {
 			Faults: []run.Fault{{Start: tt.fault}}, LoadEntries: []run.LoadEntry{{Start: tt.load}},
 			Actions: []run.Action{{Start: tt.action}},
 		}
-		checkSameValue(t, tt.name, firstEntryStart(res, 6), tt.want)
+		checkWholeValue(t, tt.name, firstEntryStart(res, 6), tt.want)
 	}
 }
 
@@ -325,7 +325,7 @@ func TestLostCapacityIsUnknownIfHostBecameBusy(t *testing.T) {
 			want.Why = fmt.Sprintf("slow; but other programs used %.0f %% of the host's CPU time from 8s to 12s "+
 				"(more than 15 %%)", tt.now*100)
 		}
-		checkSameValue(t, tt.name, *rec.markUnknownIfHostBusy(r, phaseBetween("baseline", 0, 4*s)), want)
+		checkWholeValue(t, tt.name, *rec.markUnknownIfHostBusy(r, phaseBetween("baseline", 0, 4*s)), want)
 	}
 }
 
@@ -406,7 +406,7 @@ func TestHangIsReclassifiedByRecoveryClass(t *testing.T) {
 		rec.expectations = tt.expectations
 		res := &run.Result{Progress: tt.progress, Recovery: &tt.recovery}
 		rec.reclassifyHang(res)
-		checkSameValue(t, tt.name, res.Progress, tt.want)
+		checkWholeValue(t, tt.name, res.Progress, tt.want)
 	}
 }
 

@@ -57,7 +57,7 @@ func TestWarnsIfMostWritesFailedOverallOrUntilTheEnd(t *testing.T) {
 			"the store refused 16 of the 20 writes (80 %) from 20s to the end of the load: read-only",
 		},
 	} {
-		checkSameValue(t, tt.name, recordEndingAt(60*s, opsFromPattern(tt.pattern)...).refusedWritesWarning(), tt.want)
+		checkWholeValue(t, tt.name, recordEndingAt(60*s, opsFromPattern(tt.pattern)...).refusedWritesWarning(), tt.want)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestWarningOnRefusedWritesOmitsMissingErrorText(t *testing.T) {
 	for i := range ops {
 		ops[i].Error = ""
 	}
-	checkSameValue(t, "warning", recordEndingAt(60*s, ops...).refusedWritesWarning(),
+	checkWholeValue(t, "warning", recordEndingAt(60*s, ops...).refusedWritesWarning(),
 		"the store refused 10 of the 10 writes (100 %) of the run")
 }
 
@@ -92,6 +92,6 @@ func TestStoreIsFullIfItAcceptedWritesAndThenRefusedMostForLackOfSpace(t *testin
 		gap := writeGapOf(s, 5*s, 4)
 		gap.anyAck = tt.anyAck
 		gap.firstAck = tt.firstAck
-		checkSameValue(t, tt.name, recordEndingAt(60*s, ops...).storeRanOutOfSpace(gap), tt.want)
+		checkWholeValue(t, tt.name, recordEndingAt(60*s, ops...).storeRanOutOfSpace(gap), tt.want)
 	}
 }

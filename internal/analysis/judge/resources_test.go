@@ -41,20 +41,20 @@ func TestEachResourceKeepsItsLastMeasurement(t *testing.T) {
 		measured("cpu", "n1", run.BitNo), measured("cpu", "n2", ""), measured("memory", "n1", run.BitNo),
 		measured("cpu", "n1", run.BitYes),
 	}}
-	checkSameValue(t, "resources", rec.resourceResults(), []run.Resource{
+	checkWholeValue(t, "resources", rec.resourceResults(), []run.Resource{
 		{Name: "cpu", Nodes: []string{"n1"}, Verified: run.BitYes, Why: "details"},
 		{Name: "cpu", Nodes: []string{"n2"}, Verified: run.BitUnmeasured, Why: "details"},
 		{Name: "memory", Nodes: []string{"n1"}, Verified: run.BitNo, Why: "details"},
 	})
-	checkSameValue(t, "finding", rec.findUnverifiedResource(),
+	checkWholeValue(t, "finding", rec.findUnverifiedResource(),
 		finding{run.ResourceNotSeen, "resource cpu of n2 was not verified: details"})
 }
 
 func TestLinkDelaysMustBeMeasured(t *testing.T) {
 	rec := &record{}
 	rec.plan.Network.Topology = &plan.Topology{}
-	checkSameValue(t, "a topology without delays", rec.findUnverifiedResource(), finding{})
+	checkWholeValue(t, "a topology without delays", rec.findUnverifiedResource(), finding{})
 	rec.plan.Network.Topology.Delays = []plan.LinkDelay{{Between: []string{"all"}}}
-	checkSameValue(t, "a delay", rec.findUnverifiedResource(),
+	checkWholeValue(t, "a delay", rec.findUnverifiedResource(),
 		finding{run.ResourceNotSeen, "the scenario's resources and link delays were never measured"})
 }

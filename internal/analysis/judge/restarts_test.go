@@ -77,7 +77,7 @@ func TestRestartPolicyIsSuggestedForExitUnderDiskOrMemoryFault(t *testing.T) {
 		if tt.suggested {
 			want = "; if a supervisor would restart it under disk.full, write target.restart: on-failure"
 		}
-		checkSameValue(t, tt.name, j.restartHint(exit), want)
+		checkWholeValue(t, tt.name, j.restartHint(exit), want)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestRestartsDuringLoadAreCountedForEachNode(t *testing.T) {
 	}}
 	var got run.Result
 	rec.countRestarts(&got)
-	checkSameValue(t, "result", got, run.Result{Restarts: 3, Warnings: []string{
+	checkWholeValue(t, "result", got, run.Result{Restarts: 3, Warnings: []string{
 		"n1 exited once, and its restart policy started it again",
 		"n2 exited 2 times, and its restart policy started it again",
 	}})
@@ -119,6 +119,6 @@ func TestOneNodeLeftDownExcusesOnlyStoreThatMayNotFailOver(t *testing.T) {
 		{"groups of programs", plan.Target{Kind: "exec", Nodes: 3, Groups: []plan.Group{{Count: 3}}}, excuse},
 	} {
 		rec := &record{plan: plan.Plan{Target: tt.target}, events: events}
-		checkSameValue(t, tt.name, rec.nodesLeftDownExcuse(), tt.want)
+		checkWholeValue(t, tt.name, rec.nodesLeftDownExcuse(), tt.want)
 	}
 }
