@@ -375,10 +375,12 @@ func (c *watchChecker) reportSkipped(w *openWatch, i int, ch *keyChange, got []E
 	case got[0].Revision == ch.Revision && late != r:
 		label = "split revision"
 		text = fmt.Sprintf("received revision %d in two responses", ch.Revision)
+	case got[0].Revision == ch.Revision: // another revision came between the events of this one
+		label = "event out of order"
+		text = fmt.Sprintf("received %s after another revision", describeEvent(ch.Entry))
 	default:
 		label = "event out of order"
-		text = fmt.Sprintf("received %s after revision %d", describeEvent(ch.Entry),
-			got[0].Revision)
+		text = fmt.Sprintf("received %s after revision %d", describeEvent(ch.Entry), got[0].Revision)
 	}
 	c.reportAnomaly(label, w, text, steps...)
 }

@@ -134,8 +134,12 @@ func TestFirstAnomalyOfAWatchIsExplainedWithItsSteps(t *testing.T) {
 
 func TestRevisionThatIsInterruptedWithinOneResponseIsOutOfOrder(t *testing.T) {
 	ops := parseScript("txn k1 v1 =2 absent; put k2 v2 =3; watch 2; poll k1:v1@2 k2:v2@3 k1/a:v1@2")
-	if _, labels := checkWatches(t, New(Options{}), ops); !slices.Equal(labels, []string{"event out of order"}) {
+	found, labels := checkWatches(t, New(Options{}), ops)
+	if !slices.Equal(labels, []string{"event out of order"}) {
 		t.Errorf("anomalies %q", labels)
+	}
+	if text := fmt.Sprint(found); !strings.Contains(text, "at revision 2 after another revision") {
+		t.Errorf("findings %s", text)
 	}
 }
 
