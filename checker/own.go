@@ -21,7 +21,8 @@ import (
 // one timestamp, and it must be linearizable on each clock.
 //
 // If values repeat, a violation that needs the order of several clients at one timestamp is left to a search. That
-// search runs only for keys with up to 1000 operations. In a longer key, such a violation is not found.
+// search runs only for keys with up to 1000 operations, and for 200 ms. Beyond those limits such a violation is not
+// found, and the key is reported as linearizable by its times alone.
 
 // maxFineClocks limits the number of finer clocks (see [fineClock]) that a key is checked on. maxOrderSearchOps limits
 // the operations of a key that is searched with the orders of all clients at once.
