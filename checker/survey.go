@@ -49,6 +49,9 @@ func (s *Survey) Add(o *history.Op) {
 // All returns the operations in the order in which they were added. It loads the whole history into memory.
 func (s *Survey) All() []history.Op { return s.store.All() }
 
+// Err returns the error from reading the temporary file, if any. After such an error, [Survey.All] is incomplete.
+func (s *Survey) Err() error { return s.store.Err() }
+
 // Close releases the temporary file that holds the operations.
 func (s *Survey) Close() { s.store.Close() }
 

@@ -110,20 +110,30 @@ func (f *historyFile) filePosition(i int) int {
 	return i
 }
 
+// errHistoryNotKept means that operations were lost on their way through a temporary file.
+var errHistoryNotKept = errors.New("cannot keep the history in a temporary file: check the space in $TMPDIR")
+
 // replay adds ops and the range reads to a checker, in the order of their calls.
-func (f *historyFile) replay(c checker.Checker, ops []history.Op) {
+func (f *historyFile) replay(c checker.Checker, ops []history.Op) error {
 	ops = append(ops, f.rangeReads.All()...)
+	if err := cmp.Or(f.kv.Err(), f.rangeReads.Err()); err != nil {
+		return fmt.Errorf("%w: %w", errHistoryNotKept, err)
+	}
 	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
 	for i := range ops {
 		c.Add(&ops[i])
 	}
+	return nil
 }
 
 // checkRevisions checks the revision numbers of a key-value history, if the history has any.
 func (f *historyFile) checkRevisions(ctx context.Context) ([]run.Check, error) {
 	if f.unsorted && f.hasData {
 		f.revisions = watch.NewRevisions(f.assumptions.watchOptions())
-		f.replay(f.revisions, f.kv.All())
+		if err := f.replay(f.revisions, f.kv.All()); err != nil {
+			f.revisions.Close()
+			return nil, err
+		}
 	}
 	return runChecksAndClose(ctx, f.revisions)
 }
@@ -131,8 +141,8 @@ func (f *historyFile) checkRevisions(ctx context.Context) ([]run.Check, error) {
 // checkWorkload checks a history of watches, leases or streams. Its verdict is that of the worst check.
 func (f *historyFile) checkWorkload(ctx context.Context, h *historyformat.History) (run.Consistency, error) {
 	ops := f.kv.All()
-	if len(ops)+len(f.rangePositions) != f.numOps || f.rangeReads.Err() != nil {
-		return run.Consistency{}, errors.New("cannot keep the history in a temporary file: check the space in $TMPDIR")
+	if len(ops)+len(f.rangePositions) != f.numOps || f.kv.Err() != nil {
+		return run.Consistency{}, errHistoryNotKept
 	}
 	keys := map[string]bool{}
 	ids := map[int64]bool{}
@@ -152,7 +162,10 @@ func (f *historyFile) checkWorkload(ctx context.Context, h *historyformat.Histor
 		ids[op.ID] = true
 	}
 	c := f.newWorkloadChecker()
-	f.replay(c, ops)
+	if err := f.replay(c, ops); err != nil {
+		c.Close()
+		return run.Consistency{}, err
+	}
 	checks, err := runChecksAndClose(ctx, c)
 	out := consistencyOfChecks(checks)
 	out.Format = string(h.Format)
