@@ -133,3 +133,37 @@ func TestHistoryIsSplitAfterAReadThatFollowsConcurrentWrites(t *testing.T) {
 		t.Errorf("cut after a read beside a write: %+v", segments)
 	}
 }
+
+func TestHistoryIsSplitOnlyWhereTheStateIsKnown(t *testing.T) {
+	h := newTestHistory
+	concurrent := func() *testHistory { return h().put("a", 0, 1).put("b", 1, 2) }
+	for _, tt := range []struct {
+		name string
+		hist *testHistory
+		want string // the state at time 20, or "" if the history is not split there
+	}{
+		{"read of the absent key", h().get("-", 0, 1), "absent"},
+		{"put", h().put("a", 0, 19), `"a"`},
+		{"put that returns at the split", h().put("a", 0, 20).get("a", 1, 2), ""},
+		{"put with an unknown outcome", h().put("a", 0, 1).asUnknown().get("a", 2, 3), ""},
+		{"read that overlaps the put", h().put("a", 0, 3).get("-", 1, 2), `"a"`},
+		{"wrong read of a known state", h().put("a", 0, 1).get("b", 2, 3), `"a"`},
+		{"appends from the start", h().append("a", -5, -4).append("b", -3, -2), `"ab"`},
+		{"concurrent puts", concurrent(), ""},
+		{"put within a long put", h().put("a", 0, 9).put("b", 1, 2).put("c", 3, 4), ""},
+		{"delete after concurrent puts", concurrent().deleteLeavingAbsent(3, 4), "absent"},
+		{"append after concurrent puts", concurrent().append("c", 3, 4), ""},
+		{"append after the revealing read", concurrent().get("a", 3, 4).append("c", 5, 6), `"ac"`},
+		{"append overlaps the revealing read", concurrent().get("ac", 3, 5).append("c", 5, 6), ""},
+		{"put overlaps the revealing read", concurrent().get("a", 3, 9).put("c", 4, 5).append("d", 6, 7), `"cd"`},
+	} {
+		segments := splitIntoSegments(tt.hist.get("-", 20, 21).unscaledKey().ops, 1)
+		got := ""
+		if last := segments[len(segments)-1]; len(last.ops) == 1 {
+			got = quoteValue(last.initialState)
+		}
+		if got != tt.want {
+			t.Errorf("%s: state = %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"maps"
 	"slices"
 	"testing"
 )
@@ -51,5 +52,69 @@ func TestIndeterminateWritesAreDroppedIfUnreadAndGetADeadlineIfRead(t *testing.T
 			t.Errorf("%s: kept %v until %v, dropped %d, bounded %d; want %v until %v, %d and %d", tt.name, ids, rets,
 				dropped, bounded, tt.kept, tt.rets, tt.dropped, tt.bounded)
 		}
+	}
+}
+
+func TestPruningUnknownWritesPreservesTheVerdict(t *testing.T) {
+	counts := map[Verdict]int{}
+	for _, alphabet := range [][]string{nil, {"a", "b", "c", "ab"}} {
+		c := generatorConfig{
+			ops: 8, unknownRate: 0.3, withAppends: true, withDeletes: true, deletesToAbsent: true, alphabet: alphabet,
+		}
+		for ops := range smallHistories(c, 400) {
+			k := sortedKeyHistory(ops)
+			want := bruteForceVerdict(segment{ops: k.ops}, nil)
+			kept, _, _, _ := pruneUnknownWrites(k.ops)
+			if got := bruteForceVerdict(segment{ops: kept}, nil); got != want {
+				t.Fatalf("verdict = %s, want %s\n%s", got, want, formatHistory(ops))
+			}
+			counts[want]++
+		}
+	}
+	requireBothVerdicts(t, counts)
+}
+
+func TestObservedValuesGetTheEarliestReturnOfAReadThatNeedsThem(t *testing.T) {
+	h := newTestHistory
+	for _, tt := range []struct {
+		name string
+		hist *testHistory
+		want map[string]int64
+	}{
+		{
+			"value with two parses proves no write",
+			h().put("ab", 0, 1).put("a", 0, 1).append("b", 0, 1).get("ab", 4, 5).get("a", 2, 7),
+			map[string]int64{"a": 7, "b": timeNever, "ab": timeNever},
+		},
+		{
+			"acknowledged swap has its own return",
+			h().put("a", 0, 1).cas("a", "b", "a", 2, 9).get("b", 4, 5),
+			map[string]int64{"a": 9, "b": 5},
+		},
+		{
+			"unknown swaps expect each other's values",
+			h().cas("a", "b", "a", 0, 1).asUnknown().cas("b", "a", "b", 0, 1).asUnknown().get("a", 2, 3),
+			map[string]int64{"a": 3, "b": 3},
+		},
+	} {
+		ops := tt.hist.unscaledKey().ops
+		if got := observedValueDeadlines(ops, newValueIndex(ops)); !maps.Equal(got, tt.want) {
+			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestPruningReturnsTheValueIndexOfTheRemainingOperations(t *testing.T) {
+	ops := newTestHistory().put("u", 0, 1).asUnknown().put("a", 2, 3).unscaledKey().ops
+	_, w, _, _ := pruneUnknownWrites(ops)
+	if want := map[string][]int{"a": {0}}; !maps.EqualFunc(w.writers, want, slices.Equal) {
+		t.Errorf("writers = %v, want %v", w.writers, want)
+	}
+}
+
+func TestPruningDoesNotCopyAHistoryWithoutUnknownOutcomes(t *testing.T) {
+	ops := newTestHistory().put("a", 0, 1).unscaledKey().ops
+	if kept, _, _, _ := pruneUnknownWrites(ops); &kept[0] != &ops[0] {
+		t.Error("the operations were copied")
 	}
 }

@@ -42,3 +42,26 @@ func TestVersionTableHandlesHashCollisions(t *testing.T) {
 		})
 	}
 }
+
+func TestVersionTableIsAtMostThreeQuartersFull(t *testing.T) {
+	for versions, want := range map[int]int{1: 16, 12: 16, 13: 32, 24: 32, 25: 64} {
+		if got := len(newVersionTable(versions).slots); got != want {
+			t.Errorf("%d versions: %d slots, want %d", versions, got, want)
+		}
+	}
+}
+
+// The compiler would remove a load that does not reach the sink.
+func TestPrefetchLoadsEveryValueAndSlot(t *testing.T) {
+	tb := newVersionTable(1)
+	tb.prefetchValues([]*string{ptr("\x01"), nil, ptr(""), ptr("\x04")})
+	if tb.prefetchSink != 1|4 {
+		t.Errorf("after values: sink = %b, want 101", tb.prefetchSink)
+	}
+	tb.slots[2] = 2
+	tb.slots[3] = 8
+	tb.prefetchSlots([]uint64{2, uint64(len(tb.slots)) + 3})
+	if tb.prefetchSink != 2|8 {
+		t.Errorf("after slots: sink = %b, want 1010", tb.prefetchSink)
+	}
+}
