@@ -138,8 +138,10 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 			intervening = append(intervening, rejectedCAS[*reader.Result])
 		}
 		for _, b := range intervening {
-			if b != nil && (lastWriter == nil || lastWriter.ret < b.Call) && !f.omitIfFull() {
-				f.reportOverwrittenValue(reader, lastWriter, b, n)
+			if b != nil && (lastWriter == nil || lastWriter.ret < b.Call) {
+				if !f.omitIfFull() {
+					f.reportOverwrittenValue(reader, lastWriter, b, n)
+				}
 				break
 			}
 		}

@@ -276,3 +276,21 @@ func TestLatestOpsKeepsTheLastCalledOperationOfAnotherValue(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedValueConflictsBeyondTheLimitAreCountedOnce(t *testing.T) {
+	for name, hist := range map[string]*testHistory{
+		"missed put":           putTwiceHistory().put("b", 4, 5),
+		"read from the future": newTestHistory().put("a", 8, 9).put("a", 8, 9),
+		"missed append":        appendTwiceHistory(),
+	} {
+		for range maxDescribedConflicts + 3 {
+			hist.get("a", 6, 7)
+		}
+		f := newRepeatedValueFinder(hist.unscaledOps())
+		f.findRepeatedValueConflicts()
+		if len(f.conflicts) != maxDescribedConflicts || f.omittedConflicts != 3 {
+			t.Errorf("%s: %d described and %d omitted, want %d and 3", name, len(f.conflicts), f.omittedConflicts,
+				maxDescribedConflicts)
+		}
+	}
+}
