@@ -336,7 +336,7 @@ func (f *writeIndex) candidateSequences(i int32, found *string) (sequences [][]i
 	}
 	var grow func(writes []int32, rest string) bool
 	grow = func(writes []int32, rest string) bool {
-		if rest == "" && len(writes) > 0 {
+		if rest == "" {
 			sequences = append(sequences, slices.Clone(writes))
 			return len(sequences) <= maxWriteSequencesPerRead
 		}

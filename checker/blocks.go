@@ -390,7 +390,7 @@ func (e *blockEngine) applyObservations() {
 				fullCounterexample: core, relevantOps: core,
 			}
 			continue
-		case v < 0 || e.failure != nil:
+		case e.failure != nil:
 			continue
 		}
 		e.markExisted(v)
@@ -425,7 +425,6 @@ func (e *blockEngine) markExisted(v int32) {
 // linkVersions marks the predecessor of each version that existed as having existed too, and then sets each version's
 // successor.
 func (e *blockEngine) linkVersions() {
-	e.anySuccessor = nil
 	for len(e.worklist) > 0 {
 		v := e.worklist[len(e.worklist)-1]
 		e.worklist = e.worklist[:len(e.worklist)-1]
@@ -454,7 +453,6 @@ func (e *blockEngine) linkVersions() {
 			e.markExisted(x.pred)
 		}
 	}
-	e.anySuccessor = nil // invalidate the cache, since more versions are linked by this point
 	for v := 1; v < len(e.versions); v++ {
 		x := &e.versions[v]
 		if !x.existed || !x.hasPred {
@@ -633,9 +631,6 @@ func (e *blockEngine) opsProvingCycle(v int32) (out []int32) {
 	for seen := map[int32]bool{}; !seen[v]; v = e.versions[v].pred {
 		seen[v] = true
 		out = append(out, e.opsProvingVersion(v)...)
-		if !e.versions[v].hasPred {
-			break
-		}
 	}
 	return out
 }

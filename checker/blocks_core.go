@@ -100,9 +100,6 @@ func (e *blockEngine) writersOfFoundValue(i int32) (indexes []int32, other int32
 	at := int32(0)
 	for n, w := range p.parts {
 		id := e.table.version(&w)
-		if id == 0 {
-			continue
-		}
 		x := &e.versions[id]
 		indexes = append(indexes, x.writer)
 		if other < 0 && (n > 0 || !p.hasBase) && x.hasPred && x.pred != at && e.predRevealedBy[id] != i {

@@ -62,7 +62,7 @@ func availableMemory(root fs.FS) memoryAllowance {
 				cached, _ := parseNumberAfter(readFileOrEmpty(root, path.Join(dir, "memory.stat")), g.cacheStatName)
 				lowerTo(limitBytes-used+cached, "what the cgroup memory limit leaves")
 			}
-			if dir == g.mountPoint || len(dir) <= len(g.mountPoint) {
+			if len(dir) <= len(g.mountPoint) {
 				break
 			}
 		}

@@ -94,7 +94,7 @@ func canOrderBlocks(blocks []blockSpan, successors [][]int32, numPredecessors []
 		return true
 	}
 	for range blocks {
-		for len(byMinReturn) > 0 && removed[byMinReturn[0]] {
+		for removed[byMinReturn[0]] {
 			byMinReturn = byMinReturn[1:]
 		}
 		for next.Len() > 0 && removed[next.indexes[0]] {

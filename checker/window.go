@@ -213,7 +213,7 @@ func (e *blockEngine) removableVersions(t int64) (removable []bool, chainStarts 
 				break
 			}
 			first = min(first, minReturn)
-			if x.writer >= 0 && v != root && e.packedOps[x.writer].swapped {
+			if v != root && e.packedOps[x.writer].swapped {
 				swap = v
 			}
 			if minReturn < t {
