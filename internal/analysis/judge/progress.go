@@ -47,7 +47,7 @@ func (rec *record) assessProgress(faults []run.Fault) run.Progress {
 		return s.longest.End-s.longest.Start >= int64(hangThreshold)
 	})
 	for _, period := range rec.faultFreeSpans(faults) {
-		if period.end-period.start < int64(hangThreshold) || (!hasLongGap && period.end <= rec.loadEnd()) {
+		if period.end-period.start < int64(hangThreshold) || !hasLongGap {
 			continue // this period cannot contain a hang
 		}
 		for shard, s := range rec.writeGapsByShard(period) {
@@ -245,7 +245,7 @@ func (rec *record) writeGapsByShard(period span) []writeGapTracker {
 	return out
 }
 
-// faultFreeSpans returns the periods of the run in which no fault was active, and every node was up and not stalled.
+// faultFreeSpans returns the periods of the load in which no fault was active, and every node was up and not stalled.
 func (rec *record) faultFreeSpans(faults []run.Fault) []span {
 	end := rec.loadEnd()
 	busy := []span{}
@@ -270,8 +270,8 @@ func (rec *record) faultFreeSpans(faults []run.Fault) []span {
 	var out []span
 	at := int64(0)
 	for _, b := range busy {
-		if b.start > at {
-			out = append(out, span{at, b.start})
+		if until := min(b.start, end); until > at {
+			out = append(out, span{at, until})
 		}
 		at = max(at, b.end)
 	}

@@ -187,10 +187,10 @@ func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
 	}
 }
 
-func TestHangIncludesTimeThatWritesWaitedAfterLoadEnded(t *testing.T) {
-	rec := recordEndingAt(10*s, ackedPutOp(7*s, 14*s), ackedPutOp(8*s, 14*s), ackedPutOp(9*s, 14*s))
+func TestFaultAfterTheLoadDoesNotExtendAWriteGapToAHang(t *testing.T) {
+	rec := recordEndingAt(10*s, append([]history.Op{ackedPutOp(s, 2*s)}, timedOutPutsAt(7*s, 8*s, 9*s)...)...)
 	checkWholeValue(t, "progress", rec.assessProgress([]run.Fault{{Start: 13 * s, End: 14 * s, Healed: run.HealedYes}}),
-		judgedGap(writeGapOf(7*s, 13*s, 3), progressHang, hangMessage("no write", "6s", "7s", 3)))
+		judgedGap(writeGapOf(7*s, 10*s, 3), verdictOK, ""))
 }
 
 func TestProgressReportsShardWithWorstVerdictAndThenLongestGap(t *testing.T) {
