@@ -1,16 +1,19 @@
 package crashtest
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 	"time"
 
 	"brownout/internal/campaign/hunt"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 func TestReproductionCandidatesIncludeCrashAtTheEndOfADiskError(t *testing.T) {
-	failedCall := faultVariants[slices.IndexFunc(faultVariants, func(v faultVariant) bool { return v.kind == "disk.error" })]
+	isDiskError := func(v faultVariant) bool { return v.kind == "disk.error" }
+	failedCall := faultVariants[slices.IndexFunc(faultVariants, isDiskError)]
 	k := &Kind{Key: Key{Load, "fsync", "log", "write"}, Nodes: []string{"n1"}, Calls: 1, Wait: 4 * time.Second}
 	b := newBatch(hunt.Case{}, []slot{crashPoint{k, failedCall}.newSlot(1)}, time.Second)
 	const healed = 400 * time.Millisecond
@@ -20,5 +23,278 @@ func TestReproductionCandidatesIncludeCrashAtTheEndOfADiskError(t *testing.T) {
 		return crash.At < healed && healed < crash.At+crash.For
 	}) {
 		t.Errorf("no candidate has the nodes down when the error ends: %v", all)
+	}
+}
+
+// untriggeredSlot returns a slot with one entry of the given kind, which lasts for a second.
+func untriggeredSlot(kind string) slot {
+	return slot{entries: []hunt.Fault{{Kind: kind, For: time.Second}}}
+}
+
+// triggeredSlot returns a slot like [untriggeredSlot], whose fault an fsync in the given phase triggers.
+func triggeredSlot(kind string, phase Phase) slot {
+	s := untriggeredSlot(kind)
+	s.crashPoint = crashPoint{&Kind{Key: Key{Phase: phase, Op: "fsync"}}, faultVariant{kind: kind}}
+	return s
+}
+
+func wipingSlot() slot { return slot{entries: wipeFaults(hunt.Numbered(1))} }
+
+// batchOfThree returns a batch whose slots start at 1 s, 3 s and 5 s. The first has no trigger, and the triggered
+// faults of the others are f2 and f3.
+func batchOfThree() batch {
+	slots := []slot{untriggeredSlot("power.loss"), triggeredSlot("power.loss", Load), triggeredSlot("disk.hang", Load)}
+	return newBatch(hunt.Case{}, slots, 0)
+}
+
+func TestOnlyAddingOrRemovingAMemberChangesTheMembership(t *testing.T) {
+	for kind, want := range map[string]bool{plan.MemberAdd: true, plan.MemberRemove: true, plan.Exec: false} {
+		if got := untriggeredSlot(kind).changesMembership(); got != want {
+			t.Errorf("%s: changesMembership = %t, want %t", kind, got, want)
+		}
+	}
+}
+
+func TestBatchRunsItsSlotsInSequenceAndNumbersOnlyFaults(t *testing.T) {
+	const s = time.Second
+	afterAction := triggeredSlot("disk.error", Action)
+	afterAction.entries = []hunt.Fault{
+		{Kind: plan.Exec, For: s}, {Kind: "disk.error", Wait: s, For: s}, {Kind: "power.loss", At: 2 * s, For: s},
+	}
+	afterAction.mainIndex = 1
+	slots := []slot{untriggeredSlot("power.loss"), afterAction, triggeredSlot("disk.hang", Load)}
+	want := batch{
+		Case: hunt.Case{
+			Rate: 7, Before: s, After: 2 * s,
+			Faults: []hunt.Fault{
+				{Kind: "power.loss", For: s},
+				{Kind: plan.Exec, At: 3 * s, For: s},
+				{Kind: "disk.error", At: 3 * s, Wait: s, For: s},
+				{Kind: "power.loss", At: 5 * s, For: s},
+				{Kind: "disk.hang", At: 8 * s, For: s},
+			},
+		},
+		slots:      slots,
+		slotStarts: []time.Duration{s, 4 * s, 9 * s},
+		faultIDs:   []string{"", "f2", "f4"},
+	}
+	if got := newBatch(hunt.Case{Rate: 7}, slots, 1500*time.Millisecond); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v from %v with the IDs %q, want %+v from %v with %q", got.Case, got.slotStarts, got.faultIDs,
+			want.Case, want.slotStarts, want.faultIDs)
+	}
+}
+
+func TestBatchHasABaselineUnlessItBeginsByEmptyingTheDisks(t *testing.T) {
+	crash := untriggeredSlot("power.loss")
+	for _, tt := range []struct {
+		name          string
+		slots         []slot
+		before, short time.Duration
+	}{
+		{"no slots", nil, time.Second, 100 * time.Millisecond},
+		{"a wipe after a crash", []slot{crash, wipingSlot()}, time.Second, 100 * time.Millisecond},
+		{"a wipe", []slot{wipingSlot()}, 0, 0},
+	} {
+		b := newBatch(hunt.Case{}, tt.slots, 0)
+		if short := b.withShortBaseline().Before; b.Before != tt.before || short != tt.short || b.After != time.Second {
+			t.Errorf("%s: a baseline of %v (shortened: %v) and a recovery of %v, want %v (%v) and 1s", tt.name,
+				b.Before, short, b.After, tt.before, tt.short)
+		}
+	}
+}
+
+func TestLongerBaselineDelaysTheSlotsOfACopyOfTheBatch(t *testing.T) {
+	b := batchOfThree()
+	got := b.withBaseline(5 * time.Second)
+	want := []time.Duration{5 * time.Second, 7 * time.Second, 9 * time.Second}
+	if got.Before != 5*time.Second || !slices.Equal(got.slotStarts, want) {
+		t.Errorf("the slots start at %v after a baseline of %v, want %v after 5s", got.slotStarts, got.Before, want)
+	}
+	if b.slotStarts[0] != time.Second {
+		t.Errorf("the slots of the original batch moved to %v", b.slotStarts)
+	}
+}
+
+func TestStartedSlotsOmitSkippedOnesAndHaveTheirActualTimes(t *testing.T) {
+	b := batchOfThree()
+	got := b.withStartedSlots([]run.Event{
+		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: 0, Start: 11})},
+		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: 2, Start: 22})},
+	})
+	want := batch{b.Case, []slot{b.slots[0], b.slots[2]}, []time.Duration{11, 22}, []string{"", "f3"}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%d slots from %v with the IDs %q, want the first and the last", len(got.slots), got.slotStarts,
+			got.faultIDs)
+	}
+}
+
+func TestVerifyingEventIsThePositiveMeasurementOfTheSlotsFault(t *testing.T) {
+	events := []run.Event{
+		{T: 1, Type: run.FaultMeasured, Fault: "f2", Bit: run.BitYes},
+		{T: 2, Type: run.FaultMeasured, Fault: "f3", Bit: run.BitNo},
+		{T: 3, Type: run.FaultMeasured, Fault: "f3", Bit: run.BitYes},
+	}
+	if got := batchOfThree().verifyingEvent(2, events); got.T != 3 {
+		t.Errorf("event = %+v, want the last one", got)
+	}
+}
+
+func TestNextCrashIsTheFirstExitAfterTheGivenTime(t *testing.T) {
+	events := []run.Event{
+		{T: 1500 * ms, Type: run.NodeExited},
+		{T: 3500 * ms, Type: run.NodeStarted},
+		{T: 5500 * ms, Type: run.NodeExited},
+	}
+	for _, tt := range []struct {
+		name  string
+		after int64
+		want  int
+	}{
+		{"no time is known", 0, -1},
+		{"before the first exit", 1, 0},
+		{"at the first exit", 1500 * ms, 2},
+		{"after the last exit", 6000 * ms, -1},
+	} {
+		if got := batchOfThree().slotOfNextCrash(tt.after, events); got != tt.want {
+			t.Errorf("%s: slot = %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestSlotPassesOnlyIfItsOwnTriggeredFaultWasVerified(t *testing.T) {
+	event := func(typ run.EventType) run.Event { return run.Event{Type: typ, Fault: "f2"} }
+	measured := func(id string, bit run.Bit) run.Event {
+		return run.Event{Type: run.FaultMeasured, Fault: id, Bit: bit}
+	}
+	for _, tt := range []struct {
+		name   string
+		events []run.Event
+		want   Count // of the second slot; the others have no result
+	}{
+		{"nothing happens", nil, Count{}},
+		{"the trigger expires", []run.Event{event(run.TriggerExpired)}, Count{Missed: 1}},
+		{"the fault is verified", []run.Event{event(run.TriggerFired), measured("f2", run.BitYes)}, Count{Passed: 1}},
+		{"no effect is seen", []run.Event{event(run.TriggerFired), measured("f2", run.BitNo)}, Count{Unverified: 1}},
+		{"the injection fails", []run.Event{event(run.FaultFailed)}, Count{Unverified: 1}},
+		{"the fault is only healed", []run.Event{event(run.FaultHealed)}, Count{}},
+		{"other faults are verified", []run.Event{measured("f1", run.BitYes), measured("", run.BitYes)}, Count{}},
+	} {
+		got, _ := batchOfThree().slotResults(tt.events, atEnd)
+		if want := []Count{{}, tt.want, {}}; !slices.Equal(got, want) {
+			t.Errorf("%s: counts = %+v, want %+v", tt.name, got, want)
+		}
+	}
+}
+
+func TestFailureIsBlamedOnTheLastSlotThatInjectedSomethingBeforeIt(t *testing.T) {
+	const secondSlot = 3000 * ms
+	fired := func(at int64) run.Event { return run.Event{T: at, Type: run.FaultFired} }
+	for _, tt := range []struct {
+		name          string
+		events        []run.Event
+		until         int64
+		begun, blamed int
+	}{
+		{"no injection", []run.Event{{T: 3500 * ms, Type: run.TriggerExpired}}, atEnd, 3, -1},
+		{"a trigger", []run.Event{{T: 3500 * ms, Type: run.TriggerFired}}, atEnd, 3, 1},
+		{"an action", []run.Event{{T: 3500 * ms, Type: run.ActionStarted}}, atEnd, 3, 1},
+		{"faults in two slots", []run.Event{fired(1500 * ms), fired(9000 * ms)}, atEnd, 3, 2},
+		{"a fault at the end of a slot", []run.Event{fired(secondSlot - 1)}, atEnd, 3, 0},
+		{"a fault and a failure at the start of a slot", []run.Event{fired(secondSlot)}, secondSlot, 2, 1},
+		{"a failure just before a slot", []run.Event{fired(secondSlot)}, secondSlot - 1, 1, -1},
+		{"a failure before the slot's fault", []run.Event{fired(1500 * ms), fired(3500 * ms)}, 3400 * ms, 2, 0},
+	} {
+		counts, blamed := batchOfThree().slotResults(tt.events, tt.until)
+		if len(counts) != tt.begun || blamed != tt.blamed {
+			t.Errorf("%s: slot %d of %d is blamed, want %d of %d", tt.name, blamed, len(counts), tt.blamed, tt.begun)
+		}
+	}
+}
+
+func TestRecoveryIsRecordedOnlyAfterARepeatableCrash(t *testing.T) {
+	addsMember := triggeredSlot("power.loss", Action)
+	addsMember.entries = append(addsMember.entries, hunt.Fault{Kind: plan.MemberAdd})
+	slots := []slot{
+		untriggeredSlot("power.loss"), triggeredSlot("power.loss", Load), triggeredSlot("disk.hang", Load),
+		triggeredSlot("power.loss", Recovery), addsMember,
+	}
+	want := []opCause{
+		{Recovery, 1000 * ms, 3000 * ms, slots[0].entries},
+		{Recovery, 3000 * ms, 5000 * ms, slots[1].entries},
+		{"", 5000 * ms, 7000 * ms, slots[2].entries},
+		{"", 7000 * ms, 9000 * ms, slots[3].entries},
+		{"", 9000 * ms, atEnd, slots[4].entries},
+	}
+	if got := newBatch(hunt.Case{}, slots, 0).opCauses(); !reflect.DeepEqual(got, want) {
+		t.Errorf("causes = %+v, want %+v", got, want)
+	}
+}
+
+func TestFinalCrashIsMovedToJustBeforeTheTriggeredFaultEnded(t *testing.T) {
+	planned := hunt.Fault{Kind: "power.loss", At: 4 * time.Second, For: crashDowntime}
+	// The slot starts at 1 s, and its fault ends 723 ms later.
+	moved := hunt.Fault{Kind: "power.loss", At: 620 * time.Millisecond, For: 500 * time.Millisecond}
+	healed := run.Event{T: 1723 * ms, Type: run.FaultHealed, Fault: "f1"}
+	others := []run.Event{
+		{T: 1100 * ms, Type: run.FaultFired, Fault: "f1"}, {T: 1200 * ms, Type: run.FaultHealed, Fault: "f2"},
+	}
+	for _, tt := range []struct {
+		name        string
+		crash, want []hunt.Fault // the entries after the triggered fault
+		events      []run.Event
+	}{
+		{"the fault ended", []hunt.Fault{planned}, []hunt.Fault{moved}, []run.Event{healed}},
+		{"the fault never ended", []hunt.Fault{planned}, []hunt.Fault{planned}, others},
+		{"the slot has no final crash", nil, nil, []run.Event{healed}},
+	} {
+		s := triggeredSlot("disk.error", Load)
+		want := slices.Concat(s.entries, tt.want)
+		s.entries = append(s.entries, tt.crash...)
+		got := newBatch(hunt.Case{}, []slot{s}, 0).withObservedTiming(0, tt.events)
+		if !slices.Equal(got.entries, want) {
+			t.Errorf("%s: entries = %#v, want %#v", tt.name, got.entries, want)
+		}
+		if !slices.Equal(s.entries[1:], tt.crash) {
+			t.Errorf("%s: the original slot changed to %#v", tt.name, s.entries)
+		}
+	}
+}
+
+func TestReproductionCandidatesGrowFromTheLoadAloneToAllSlots(t *testing.T) {
+	a, b, c := untriggeredSlot("process.kill"), untriggeredSlot("disk.torn"), untriggeredSlot("disk.hang")
+	restart := slot{entries: []hunt.Fault{powerLoss}}
+	addsMember := untriggeredSlot(plan.MemberAdd)
+	wipe := wipingSlot()
+	// The slots start at 1 s, 3 s and 5 s.
+	lostBeforeExit := func(at int64) hunt.Played {
+		return hunt.Played{Outcome: hunt.Outcome{LostFrom: 1}, Events: []run.Event{{T: at, Type: run.NodeExited}}}
+	}
+	abc := []slot{a, b, c}
+	for _, tt := range []struct {
+		name   string
+		slots  []slot
+		blamed int
+		played hunt.Played
+		want   [][]slot
+	}{
+		{"no slot is blamed", abc, -1, hunt.Played{}, [][]slot{nil}},
+		{"the first slot", abc, 0, hunt.Played{}, [][]slot{nil, {a}, {restart, a}, {a, a}}},
+		{"the second slot", abc, 1, hunt.Played{}, [][]slot{nil, {b}, {restart, b}, {b, b}, {a, b}}},
+		{"the third slot", abc, 2, hunt.Played{}, [][]slot{nil, {c}, {restart, c}, {c, c}, {b, c}, abc}},
+		{
+			"an earlier slot lost the write", abc, 1, lostBeforeExit(1500 * ms),
+			[][]slot{nil, {b}, {restart, b}, {b, b}, {a}, {a, b}},
+		},
+		{
+			"the blamed slot lost the write", abc, 1, lostBeforeExit(3500 * ms),
+			[][]slot{nil, {b}, {restart, b}, {b, b}, {a, b}},
+		},
+		{"a change of membership is not repeated", []slot{addsMember}, 0, hunt.Played{}, [][]slot{nil, {addsMember}}},
+		{"a wipe is not repeated", []slot{wipe}, 0, hunt.Played{}, [][]slot{nil, {wipe}}},
+	} {
+		got := newBatch(hunt.Case{}, tt.slots, 0).reproductionCandidates(tt.blamed, tt.played)
+		if !reflect.DeepEqual(got, tt.want) {
+			t.Errorf("%s: candidates = %#v, want %#v", tt.name, got, tt.want)
+		}
 	}
 }

@@ -1,0 +1,534 @@
+package recovery
+
+import (
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// The fixtures below are the counts of one bin of 100 ms, so 100 requests are a rate of 1000/s.
+var (
+	// healthyBin is a bin in which all requests succeed at once.
+	healthyBin = refusing(100, 100)
+	// heldBin is a bin in which no request returns, so that the backlog grows.
+	heldBin = binCounts{due: 100, sent: 100}
+)
+
+// refusing returns a bin in which ok of the due requests succeed, and the others fail at once.
+func refusing(ok, due int32) binCounts {
+	return binCounts{due: due, succeededInTime: ok, sent: due, returned: due, ok: ok}
+}
+
+// timingOut returns a bin in which ok of the due requests succeed, and the others time out without a reply.
+func timingOut(ok, due int32) binCounts {
+	c := refusing(ok, due)
+	c.timedOut = due - ok
+	c.unanswered = due - ok
+	return c
+}
+
+// aborting returns a bin in which the store aborts n of 100 transactions, and commits the others.
+func aborting(n int32) binCounts {
+	c := healthyBin
+	c.succeededInTime -= n
+	c.aborted = n
+	return c
+}
+
+// withRetries returns c with n retries, which fail in the same way as its first attempts.
+func withRetries(c binCounts, n int32) binCounts {
+	c.retries += n
+	c.sent += n
+	c.returned += n
+	if c.timedOut > 0 {
+		c.timedOut += n
+		c.unanswered += n
+	}
+	return c
+}
+
+// seconds returns as many copies of c as last for the given time.
+func seconds(length float64, c binCounts) []binCounts {
+	return slices.Repeat([]binCounts{c}, int(math.Round(10*length)))
+}
+
+// A recoveryCase is a run with a timeout of 1 s, given as the bins of its three phases, and its expected class.
+type recoveryCase struct {
+	name     string
+	baseline []binCounts  // 4 s of healthy bins if nil
+	trigger  []binCounts  // 3 s in which all requests are refused if nil
+	observed []binCounts  // begins at 7 s with the default baseline and trigger
+	facts    Run          // without the times, which follow from the bins
+	want     run.Recovery // without Start and End
+}
+
+// meterAndRun returns the arguments of the case's classification.
+func (tt recoveryCase) meterAndRun() (*Meter, Run) {
+	if tt.baseline == nil {
+		tt.baseline = seconds(4, healthyBin)
+	}
+	if tt.trigger == nil {
+		tt.trigger = seconds(3, refusing(0, 100))
+	}
+	r := tt.facts
+	r.Baseline[1] = int64(len(tt.baseline)) * binWidthNanos
+	r.Start = r.Baseline[1] + int64(len(tt.trigger))*binWidthNanos
+	r.End = r.Start + int64(len(tt.observed))*binWidthNanos
+	m := NewMeter(time.Second, r.End)
+	m.bins = slices.Concat(tt.baseline, tt.trigger, tt.observed)
+	return m, r
+}
+
+// classify classifies the case, and rounds away the floating-point errors of the result.
+func (tt recoveryCase) classify() run.Recovery {
+	m, r := tt.meterAndRun()
+	got := m.Classify(r)
+	for _, v := range []*float64{&got.OfferedPerS, &got.GoodputPerS, &got.Amplification} {
+		*v = math.Round(*v*1e6) / 1e6
+	}
+	got.Time = int64(time.Duration(got.Time).Round(time.Microsecond))
+	return got
+}
+
+func checkRecoveryCases(t *testing.T, cases []recoveryCase) {
+	t.Helper()
+	for _, tt := range cases {
+		t.Run(tt.name, func(t *testing.T) {
+			_, r := tt.meterAndRun()
+			tt.want.Start = r.Start
+			tt.want.End = r.End
+			if got := tt.classify(); got != tt.want {
+				t.Errorf("\n got %+v\nwant %+v", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestReportedRatesAverageTheLastThirdButOneToTenSeconds(t *testing.T) {
+	for _, tt := range []struct{ observedBins, averagedBins int }{{15, 10}, {60, 20}, {600, 100}} {
+		// The nth bin from the end has n requests, none of which returns.
+		var observed []binCounts
+		for n := tt.observedBins; n > 0; n-- {
+			observed = append(observed, binCounts{due: int32(n)})
+		}
+		got := recoveryCase{observed: observed}.classify()
+		offered := 10 * float64(tt.averagedBins+1) / 2
+		backlog := int64(tt.observedBins * (tt.observedBins + 1) / 2)
+		if got.OfferedPerS != offered || got.Backlog != backlog {
+			t.Errorf("%+v: %v/s offered and a backlog of %d, want %v/s and %d", tt, got.OfferedPerS, got.Backlog,
+				offered, backlog)
+		}
+	}
+}
+
+func TestPoolIsFullIfMostScheduledRequestsWaitForAClient(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		facts  Run
+		queued int32
+		want   bool
+	}{
+		{"most requests wait", Run{Clients: 1}, 51, true},
+		{"half of the requests wait", Run{Clients: 1}, 50, false},
+		{"a closed loop", Run{Clients: 1, Closed: true}, 100, false},
+		{"a load without a pool", Run{}, 100, false},
+	} {
+		bin := healthyBin
+		bin.queued = tt.queued
+		if got := (recoveryCase{observed: seconds(1, bin), facts: tt.facts}).classify(); got.PoolFull != tt.want {
+			t.Errorf("%s: PoolFull = %t, want %t", tt.name, got.PoolFull, tt.want)
+		}
+	}
+}
+
+func TestRecoveryNeedsAUsableBaselineAndOneObservedSecond(t *testing.T) {
+	healthy := func(class run.RecoveryClass, why string) run.Recovery {
+		return run.Recovery{Class: class, Why: why, OfferedPerS: 1000, GoodputPerS: 1000, Amplification: 1}
+	}
+	recovered := healthy(run.Recovered, "goodput and backlog were back at the baseline's level within 500ms")
+	recoveredLater := healthy(run.Recovered, "goodput and backlog were back at the baseline's level within 2.5s")
+	recoveredLater.Time = 2 * second
+	overloaded := healthy(run.Overloaded,
+		"the baseline already did not keep up with the load: goodput 400/s of 1000/s offered, backlog 2400")
+	overloaded.Backlog = 2400
+	checkRecoveryCases(t, []recoveryCase{
+		{name: "one healthy second", observed: seconds(1, healthyBin), want: recovered},
+		{
+			name:     "healthy after two seconds",
+			observed: slices.Concat(seconds(2, refusing(0, 100)), seconds(4, healthyBin)),
+			want:     recoveredLater,
+		},
+		{
+			name:     "less than one second",
+			observed: seconds(0.9, healthyBin),
+			want:     healthy(run.RecoveryUnknown, "less than 1s was observed: lengthen timeline.recovery"),
+		},
+		{
+			name:     "a baseline of 20 requests",
+			baseline: seconds(2, refusing(1, 1)),
+			observed: seconds(1, healthyBin),
+			want:     recovered,
+		},
+		{
+			name:     "a baseline of 19 requests",
+			baseline: seconds(1.9, refusing(1, 1)),
+			observed: seconds(1, healthyBin),
+			want: healthy(run.RecoveryUnknown,
+				"the baseline has fewer than 20 requests: lengthen timeline.baseline"),
+		},
+		{
+			name:     "an overloaded baseline",
+			baseline: seconds(4, binCounts{due: 100, succeededInTime: 40, sent: 100, returned: 40, ok: 40}),
+			observed: seconds(1, healthyBin),
+			want:     overloaded,
+		},
+	})
+}
+
+func TestStoreThatServesNothingIsUnavailableOrStuck(t *testing.T) {
+	down := func(class run.RecoveryClass, after int64, why string) run.Recovery {
+		return run.Recovery{Class: class, Why: why, Time: after, OfferedPerS: 1000, Amplification: 1}
+	}
+	unavailable := down(run.Unavailable, 8*second, "the store served nothing from 7s to 15s")
+	const stuckWhy = " after the trigger ended, goodput is 0/s of 1000/s offered, " +
+		"and the store did not recover without load either: n1 is down"
+	stuck := down(run.Stuck, 0, "8s"+stuckWhy)
+	withFullPool := func(r run.Recovery) run.Recovery {
+		r.PoolFull = true
+		return r
+	}
+	refused := refusing(0, 100)
+	queuedAndRefused := refused
+	queuedAndRefused.queued = 100
+	answeredAfterEnd := unavailable
+	answeredAfterEnd.Backlog = 8000
+	halfLate := healthyBin
+	halfLate.succeededInTime = 50
+	resumed := down(run.Unavailable, 11*second, "the store served nothing from 7s to 18s")
+	resumed.GoodputPerS = 125 // 500 requests in the last 4 s
+	fewRequests := unavailable
+	fewRequests.OfferedPerS = 490
+	checkRecoveryCases(t, []recoveryCase{
+		{name: "requests are refused", observed: seconds(8, refused), want: unavailable},
+		{
+			name:     "requests are refused for just long enough",
+			observed: seconds(3, refused),
+			want:     down(run.Unavailable, 3*second, "the store served nothing from 7s to 10s"),
+		},
+		{
+			name:     "requests are refused for too short a time",
+			observed: slices.Concat(seconds(1, healthyBin), seconds(2.5, refused)),
+			want: down(run.RecoveryUnknown, 0, "3.5s after the trigger ended, goodput is 0/s of 1000/s offered; "+
+				"2.5s is too short to show a trend: lengthen timeline.recovery"),
+		},
+		{
+			name:     "only the first half of the time has successes",
+			observed: slices.Concat(seconds(4, refusing(10, 100)), seconds(4, refused)),
+			want:     down(run.Unavailable, 8*second, "the store served nothing from 11s to 15s"),
+		},
+		{
+			name:     "requests are answered only after the end",
+			observed: seconds(8, binCounts{due: 100, succeededInTime: 100, sent: 100}),
+			want:     answeredAfterEnd,
+		},
+		{
+			name:     "the store resumes at its full rate",
+			observed: slices.Concat(seconds(11, timingOut(0, 100)), seconds(1, halfLate)),
+			want:     resumed,
+		},
+		{name: "less than half of the usual load times out", observed: seconds(8, timingOut(0, 49)), want: fewRequests},
+		{name: "the store stays down", observed: seconds(8, refused), facts: Run{Stuck: "n1 is down"}, want: stuck},
+		{
+			name:     "the store stays down after a short observation",
+			observed: seconds(2, refused),
+			facts:    Run{Stuck: "n1 is down"},
+			want:     down(run.Stuck, 0, "2s"+stuckWhy),
+		},
+		{
+			name:     "a full pool does not explain an outage",
+			observed: seconds(8, queuedAndRefused),
+			facts:    Run{Clients: 8},
+			want:     withFullPool(unavailable),
+		},
+		{
+			name:     "a full pool does not explain a store that stays down",
+			observed: seconds(8, queuedAndRefused),
+			facts:    Run{Clients: 8, Stuck: "n1 is down"},
+			want:     withFullPool(stuck),
+		},
+	})
+}
+
+func TestImprovingStoreIsDrainingEvenIfItIsDownAfterTheLoad(t *testing.T) {
+	// Goodput gains 20 % every 3 s and is at 60 % 1.5 s before the end, so it reaches 90 % 3 s after the end.
+	observed := slices.Concat(seconds(3, refusing(0, 100)), seconds(3, refusing(20, 100)),
+		seconds(3, refusing(40, 100)), seconds(3, refusing(60, 100)))
+	want := run.Recovery{
+		Class: run.Draining, Time: 15 * second, OfferedPerS: 1000, GoodputPerS: 550, Amplification: 1,
+		Why: "12s after the trigger ended, goodput is 550/s of 1000/s offered; " +
+			"goodput rises by 6.67 % of the load each second, so recovery takes about 3s more",
+	}
+	checkRecoveryCases(t, []recoveryCase{
+		{name: "up after the load", observed: observed, want: want},
+		{name: "down after the load", observed: observed, facts: Run{Stuck: "n1 is down"}, want: want},
+	})
+}
+
+// degraded returns the result for 8 observed seconds at an offered load of 1000/s. why follows the sentence on the
+// goodput.
+func degraded(class run.RecoveryClass, goodput, amplification float64, why string) run.Recovery {
+	return run.Recovery{
+		Class: class, OfferedPerS: 1000, GoodputPerS: goodput, Amplification: amplification,
+		Why: "8s after the trigger ended, goodput is " + quantity.Digits(goodput) + "/s of 1000/s offered" + why,
+	}
+}
+
+// lostCapacity returns the result for a store that completes the given rate in time, and completed 1000/s before.
+func lostCapacity(goodput, amplification float64) run.Recovery {
+	r := degraded(run.Metastable, goodput, amplification, lostCapacityWhy(goodput, 1000))
+	r.SustainedBy = run.ByLostCapacity
+	return r
+}
+
+func lostCapacityWhy(now, before float64) string {
+	return " and does not improve; lost capacity sustains the overload: the store completes " + quantity.Digits(now) +
+		"/s, and completed " + quantity.Digits(before) + "/s in the baseline"
+}
+
+// retryStorm returns the result for a failure that retries sustain.
+func retryStorm(goodput, amplification float64) run.Recovery {
+	r := degraded(run.Metastable, goodput, amplification, " and does not improve; retries sustain the overload: "+
+		quantity.Digits(amplification)+" attempts for each request")
+	r.SustainedBy = run.ByRetries
+	return r
+}
+
+func TestMetastableFailureIsAttributedToRetriesOrLostCapacity(t *testing.T) {
+	aborts := func(amplification float64, sustainedBy string) run.Recovery {
+		r := degraded(run.Metastable, 400, amplification,
+			" and does not improve; the store aborts 600/s, and aborted 100/s in the baseline")
+		r.SustainedBy = sustainedBy
+		return r
+	}
+	halfLoad := func(goodput, offered float64) run.Recovery {
+		r := lostCapacity(goodput, 1)
+		r.OfferedPerS = offered
+		r.Why = "8s after the trigger ended, goodput is " + quantity.Digits(goodput) + "/s of " +
+			quantity.Digits(offered) + "/s offered" + lostCapacityWhy(goodput, 1000)
+		return r
+	}
+	checkRecoveryCases(t, []recoveryCase{
+		{name: "no retries", observed: seconds(8, refusing(60, 100)), want: lostCapacity(600, 1)},
+		{name: "few retries", observed: seconds(8, withRetries(refusing(40, 100), 19)), want: lostCapacity(400, 1.19)},
+		{name: "many retries", observed: seconds(8, withRetries(refusing(40, 100), 20)), want: retryStorm(400, 1.2)},
+		{
+			name:     "retries only in the first half",
+			observed: slices.Concat(seconds(4, withRetries(refusing(40, 100), 300)), seconds(4, refusing(40, 100))),
+			want:     lostCapacity(400, 1),
+		},
+		{
+			name:     "aborts with few retries",
+			baseline: seconds(4, aborting(10)),
+			observed: seconds(8, withRetries(aborting(60), 19)),
+			want:     aborts(1.19, run.ByLostCapacity),
+		},
+		{
+			name:     "aborts with many retries",
+			baseline: seconds(4, aborting(10)),
+			observed: seconds(8, withRetries(aborting(60), 20)),
+			want:     aborts(1.2, run.ByRetries),
+		},
+		{name: "half of the usual load times out", observed: seconds(8, timingOut(0, 50)), want: halfLoad(0, 500)},
+		{name: "little of a low load succeeds", observed: seconds(8, timingOut(1, 40)), want: halfLoad(10, 400)},
+	})
+}
+
+func TestThreeDegradedSecondsAreEnoughForAMetastableFailure(t *testing.T) {
+	if got := (recoveryCase{observed: seconds(3, refusing(40, 100))}).classify(); got.Class != run.Metastable {
+		t.Errorf("class = %s (%s), want metastable", got.Class, got.Why)
+	}
+}
+
+func TestDegradationThatTheLoadMayExplainIsUnknown(t *testing.T) {
+	closed := func(r run.Recovery, why string) run.Recovery {
+		r.OfferedPerS = r.GoodputPerS
+		r.Why = "8s after the trigger ended, goodput is " + why
+		return r
+	}
+	withBacklog := func(r run.Recovery, backlog int64) run.Recovery {
+		r.Backlog = backlog
+		return r
+	}
+	// limited returns a bin in which the pool sends only half of the requests, and ok of those succeed too late.
+	limited := func(ok int32) binCounts { return binCounts{due: 100, queued: 100, sent: 50, returned: 50, ok: ok} }
+	completesLate := func(rate float64) run.Recovery {
+		r := degraded(run.Metastable, 0, 1, lostCapacityWhy(rate, 1000))
+		r.SustainedBy = run.ByLostCapacity
+		return withBacklog(r, 4000)
+	}
+	withFullPool := func(r run.Recovery) run.Recovery {
+		r.PoolFull = true
+		r.Why += "; brownout's own client pool was full: requests waited for one of its 8 clients and not in the " +
+			"store (raise workload.load.clients to pass the whole load on)"
+		return withBacklog(r, 4000)
+	}
+	checkRecoveryCases(t, []recoveryCase{
+		{
+			name:     "a closed loop at half of its throughput",
+			observed: seconds(8, refusing(50, 50)),
+			facts:    Run{Closed: true},
+			want: closed(degraded(run.RecoveryUnknown, 500, 1, ""),
+				"500/s (baseline 1000/s); the throughput of a closed loop can vary that much with the host"),
+		},
+		{
+			name:     "a closed loop below half of its throughput",
+			observed: seconds(8, refusing(49, 49)),
+			facts:    Run{Closed: true},
+			want:     closed(lostCapacity(490, 1), "490/s (baseline 1000/s)"+lostCapacityWhy(490, 1000)),
+		},
+		{
+			name:     "a constant backlog while 90 % of the load is served",
+			trigger:  seconds(3, heldBin),
+			observed: seconds(8, refusing(90, 100)),
+			want: withBacklog(degraded(run.RecoveryUnknown, 900, 1, "; the store serves about the offered load, "+
+				"but the backlog of 3000 does not shrink: it has no spare capacity"), 3000),
+		},
+		{
+			name:     "a constant backlog while less of the load is served",
+			trigger:  seconds(3, heldBin),
+			observed: seconds(8, refusing(89, 100)),
+			want:     withBacklog(lostCapacity(890, 1), 3000),
+		},
+		{
+			name:     "90 % of the requests of a full pool succeed",
+			observed: seconds(8, limited(45)),
+			facts:    Run{Clients: 8},
+			want:     withFullPool(degraded(run.RecoveryUnknown, 0, 1, "; the store answers what it is sent")),
+		},
+		{
+			name:     "fewer requests of a full pool succeed",
+			observed: seconds(8, limited(44)),
+			facts:    Run{Clients: 8},
+			want:     withFullPool(completesLate(440)),
+		},
+		{name: "a slow store without a pool", observed: seconds(8, limited(45)), want: completesLate(450)},
+	})
+}
+
+// The store may still hold the requests that timed out between the baseline and one timeout after the degradation
+// began. It needs their number divided by its spare capacity, and the advice adds 10 % to that time.
+func TestFailureIsMetastableOnlyIfItOutlastsTheAbandonedRequests(t *testing.T) {
+	undecided := func(goodput, amplification float64, abandoned int64, advice string) run.Recovery {
+		r := degraded(run.RecoveryUnknown, goodput, amplification, "; the store may still be working on "+
+			quantity.Digits(float64(abandoned))+" requests that timed out: lengthen timeline.recovery to "+advice)
+		r.Abandoned = abandoned
+		return r
+	}
+	// withPeak returns a baseline whose first second shows that the store can complete n requests per bin.
+	withPeak := func(n int32) []binCounts { return slices.Concat(seconds(1, refusing(n, n)), seconds(3, healthyBin)) }
+	silent := timingOut(0, 100)
+	stall := seconds(3, silent)
+	storm := withRetries(silent, 100)
+	relapse := undecided(0, 1, 4000, "48s")
+	relapse.Why = "12s" + relapse.Why[len("8s"):]
+	belowPeak := lostCapacity(0, 1)
+	belowPeak.Why = degraded(run.Metastable, 0, 1, lostCapacityWhy(0, 1125)).Why
+	checkRecoveryCases(t, []recoveryCase{
+		{
+			name:     "the assumed headroom of 100/s is just enough",
+			observed: seconds(8, timingOut(20, 100)),
+			want:     lostCapacity(200, 1),
+		},
+		{
+			name:     "the assumed headroom is not enough",
+			observed: seconds(8, timingOut(19, 100)),
+			want:     undecided(190, 1, 810, "8.91s"),
+		},
+		{
+			name:     "only half of the requests time out",
+			trigger:  stall,
+			observed: seconds(8, timingOut(50, 100)),
+			want:     lostCapacity(500, 1),
+		},
+		{
+			name:     "most requests time out",
+			trigger:  stall,
+			observed: seconds(8, timingOut(49, 100)),
+			want:     undecided(490, 1, 3510, "38.6s"),
+		},
+		{
+			name:     "the degradation begins after 4 healthy seconds",
+			trigger:  stall,
+			observed: slices.Concat(seconds(4, healthyBin), seconds(8, silent)),
+			want:     relapse,
+		},
+		{
+			name:     "a measured headroom of 500/s is just enough",
+			baseline: withPeak(150),
+			trigger:  stall,
+			observed: seconds(8, silent),
+			want:     belowPeak,
+		},
+		{
+			name:     "a measured headroom of 400/s is not enough",
+			baseline: withPeak(140),
+			trigger:  stall,
+			observed: seconds(8, silent),
+			want:     undecided(0, 1, 4000, "11s"),
+		},
+		{
+			name:     "a storm that leaves the store busy after the load",
+			trigger:  stall,
+			observed: seconds(8, storm),
+			facts:    Run{Busy: 4100 * millisecond}, // more than 2.5 s of arrivals and 1.5 s until the first read
+			want:     retryStorm(0, 2),
+		},
+		{
+			name:     "a storm whose queue may have shrunk",
+			trigger:  stall,
+			observed: seconds(8, storm),
+			facts:    Run{Busy: 4 * second},
+			want:     undecided(0, 2, 5000, "27.5s"),
+		},
+		{
+			name:     "a storm that leaves a measured headroom of 10 %",
+			baseline: withPeak(220),
+			trigger:  stall,
+			observed: seconds(8, storm),
+			facts:    Run{Busy: 60 * second},
+			want:     undecided(0, 2, 5000, "27.5s"),
+		},
+		{
+			name:     "a storm that leaves less headroom",
+			baseline: withPeak(219),
+			trigger:  stall,
+			observed: seconds(8, storm),
+			facts:    Run{Busy: 60 * second},
+			want:     retryStorm(0, 2),
+		},
+		{
+			name:     "a storm that is observed for less time than its queue took to build up",
+			trigger:  seconds(15, storm),
+			observed: seconds(8, storm),
+			facts:    Run{Busy: 60 * second},
+			want:     undecided(0, 2, 32000, "17.6s"),
+		},
+		{
+			name:     "a store that stays busy without a storm",
+			trigger:  stall,
+			observed: seconds(8, silent),
+			facts:    Run{Busy: 60 * second},
+			want:     undecided(0, 1, 4000, "44s"),
+		},
+		{
+			name:     "the advice is at most one day",
+			trigger:  seconds(3, timingOut(0, 1_000_000)),
+			observed: seconds(8, silent),
+			want:     undecided(0, 1, 30_001_000, quantity.Time(int64(24*time.Hour))),
+		},
+	})
+}

@@ -1,0 +1,401 @@
+package hunt
+
+import (
+	"testing"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// An outcomeCase is a run of a key-value workload, and its expected outcome.
+type outcomeCase struct {
+	name   string
+	res    run.Result
+	events []run.Event
+	want   Outcome
+}
+
+func checkOutcomeCases(t *testing.T, cases []outcomeCase) {
+	t.Helper()
+	for _, tt := range cases {
+		t.Run(tt.name, func(t *testing.T) {
+			c := Case{Load: builtinLoad, Expect: keyValueExpect}
+			if got := c.OutcomeOf(tt.res, tt.events); got != tt.want {
+				t.Errorf("\n got %+v\nwant %+v", got, tt.want)
+			}
+		})
+	}
+}
+
+// cleanInconclusiveResult returns the result of an inconclusive run whose history has no violation.
+func cleanInconclusiveResult(reason run.Reason) run.Result {
+	res := cleanResult
+	res.Reason = reason
+	return res
+}
+
+func outOfMemoryExit(at int64) run.Event {
+	return run.Event{T: at, Type: run.NodeExited, Node: "n2", Data: run.Pack(run.ExitData{OutOfMemory: true})}
+}
+
+func storeFailureAtStage(stage run.Stage) run.Event {
+	return run.Event{T: 50 * second, Type: run.StoreFailed, Data: run.Pack(run.FailureData{Stage: stage})}
+}
+
+func TestOutcomeIsKnownOnlyWithAVerdict(t *testing.T) {
+	for _, tt := range []struct {
+		o                  Outcome
+		known, unrecovered bool
+	}{
+		{Outcome{}, false, false},
+		{Outcome{Excused: true}, false, false},
+		{Outcome{Kept: true}, true, false},
+		{Outcome{Stuck: true}, true, true},
+		{Outcome{Broken: Liveness}, true, true},
+		{Outcome{Broken: Safety}, true, false},
+		{Outcome{Broken: Uptime}, true, false},
+	} {
+		if tt.o.Known() != tt.known || tt.o.Unrecovered() != tt.unrecovered {
+			t.Errorf("%+v: known = %t and unrecovered = %t, want %t and %t", tt.o, tt.o.Known(), tt.o.Unrecovered(),
+				tt.known, tt.unrecovered)
+		}
+	}
+}
+
+func TestViolationIsNamedAndTimedByItsFirstEvidence(t *testing.T) {
+	passed := run.Check{Name: "sum", Verdict: run.Pass}
+	violated := run.Check{Name: "queue", Verdict: run.Violation, Why: "a message was lost"}
+	withConflicts := violated
+	withConflicts.Violations = []run.Conflict{{Label: "lost message"}, {Label: "duplicate", At: 9}}
+	earlier := run.Check{Verdict: run.Violation, Violations: []run.Conflict{{At: 1}, {At: 30}}}
+	untimed := violated
+	untimed.Violations = withConflicts.Violations[:1]
+	ofChecks := func(checks ...run.Check) run.Result { return run.Result{Verdict: run.Violation, Checks: checks} }
+	ofHistory := func(conflicts ...run.Conflict) run.Result {
+		res := ofChecks(violated)
+		res.Why = "not linearizable"
+		res.Consistency.Violations = conflicts
+		return res
+	}
+	promise := run.Breach{Verdict: "broken", Text: "The store promises durable writes."}
+	checkOutcomeCases(t, []outcomeCase{
+		{
+			name: "conflicts in the history",
+			res:  ofHistory(run.Conflict{Label: "stale read", At: 1}, run.Conflict{Label: "lost update", At: 5}),
+			want: Outcome{Broken: Safety, Kind: "stale read", Why: "not linearizable", At: 1},
+		},
+		{
+			name: "a conflict without a time",
+			res:  ofHistory(run.Conflict{Label: "stale read"}),
+			want: Outcome{Broken: Safety, Kind: "stale read", Why: "not linearizable", At: atEnd},
+		},
+		{
+			name: "a check without conflicts",
+			res:  ofChecks(violated),
+			want: Outcome{Broken: Safety, Kind: "queue", Why: violated.Why, At: atEnd},
+		},
+		{
+			name: "a check with conflicts after one that passed",
+			res:  ofChecks(passed, withConflicts),
+			want: Outcome{Broken: Safety, Kind: "lost message", Why: violated.Why, At: 9},
+		},
+		{
+			name: "a check whose conflict has no time",
+			res:  ofChecks(untimed),
+			want: Outcome{Broken: Safety, Kind: "lost message", Why: violated.Why, At: atEnd},
+		},
+		{
+			name: "another check shows the violation earlier",
+			res:  ofChecks(withConflicts, earlier),
+			want: Outcome{Broken: Safety, Kind: "lost message", Why: violated.Why, At: 1},
+		},
+		{
+			name: "a check command fails",
+			res: run.Result{
+				Verdict: run.Fail, Reason: run.CheckFailed,
+				Checks: []run.Check{passed, {Name: "fsck", Verdict: run.Fail, Why: "exit code 1"}},
+			},
+			want: Outcome{Broken: Safety, Kind: "fsck", Why: "exit code 1", At: atEnd},
+		},
+		{
+			name:   "replicas differ",
+			res:    run.Result{Verdict: run.Violation, Reason: run.ReplicasDiffer, Checks: []run.Check{passed}},
+			events: []run.Event{{T: 2, Type: run.Note}, {T: 3, Type: run.ReplicaState}, {T: 4, Type: run.ReplicaState}},
+			want:   Outcome{Broken: Safety, Kind: "replicas differ", At: 3},
+		},
+		{
+			name: "a write is lost against a guarantee",
+			res: run.Result{
+				Verdict: run.Violation, Reason: run.WriteLost, Guarantee: &promise,
+				Durability: run.Durability{Losses: []run.Loss{{First: 5, Last: 6}}},
+			},
+			want: Outcome{Broken: Safety, Kind: "lost write", At: atEnd, Guarantee: promise, LostFrom: 5},
+		},
+	})
+}
+
+func TestFailedRunViolatesUptimeOrLivenessOrIsStuck(t *testing.T) {
+	failed := func(reason run.Reason) run.Result { return run.Result{Verdict: run.Fail, Reason: reason} }
+	unrecovered := failed(run.NotRecovered)
+	overHTTP := unrecovered
+	overHTTP.Load.HTTP = true
+	splitBrain := overHTTP
+	splitBrain.FailedNodes = []run.FailedNode{
+		{Node: "n1", State: run.ClaimsLeadership}, {Node: "n2", State: run.ClaimsLeadership},
+	}
+	noWrites := []run.Event{storeFailureAtStage(run.AtWrites)}
+	liveness := func(kind string) Outcome { return Outcome{Broken: Liveness, Kind: kind, At: atEnd} }
+	checkOutcomeCases(t, []outcomeCase{
+		{"an unknown node crashes", failed(run.NodeEnded), nil, Outcome{Broken: Uptime, Kind: "node ended", At: atEnd}},
+		{
+			"a kill at the memory limit", failed(run.MemoryExceeded),
+			[]run.Event{{T: 7, Type: run.NodeOOM}},
+			Outcome{Broken: Uptime, Kind: "out of memory", At: 7},
+		},
+		{
+			"a node that never becomes ready again", unrecovered,
+			[]run.Event{exitEvent(2*second, true), {T: 60 * second, Type: run.RunEnded}},
+			Outcome{
+				Stuck: true, Kind: "not recovered", At: 2 * second,
+				Why: "n2 went down at 2s and never became ready again",
+			},
+		},
+		{"two nodes claim to lead", splitBrain, noWrites, liveness("several leaders")},
+		{"an HTTP request keeps failing", overHTTP, noWrites, liveness("request keeps failing")},
+		{
+			"a node stays behind under an HTTP load", overHTTP,
+			[]run.Event{storeFailureAtStage(run.AtCatchUp)},
+			liveness("node stays behind"),
+		},
+		{"writes fail under another load", unrecovered, noWrites, liveness("node stays behind")},
+	})
+}
+
+func TestInconclusiveRunUpholdsTheGuaranteesOnlyWithCompleteEvidence(t *testing.T) {
+	stalled := func(reason run.Reason, http bool) run.Result {
+		res := cleanInconclusiveResult(reason)
+		res.Progress = run.Progress{Verdict: "stalled", Start: 1, End: 2}
+		res.Load.HTTP = http
+		return res
+	}
+	overHTTP := cleanResult
+	overHTTP.Load.HTTP = true
+	for _, tt := range []struct {
+		name string
+		res  run.Result
+		kept bool
+	}{
+		{"the testbed broke", cleanInconclusiveResult(run.TestbedBroken), false},
+		{"the client broke", cleanInconclusiveResult(run.ClientBroken), false},
+		{"a reply was unreadable", cleanInconclusiveResult(run.ReplyUnreadable), false},
+		{"nothing was observed", cleanInconclusiveResult(run.NothingSeen), false},
+		{"the load tool broke", cleanInconclusiveResult(run.ToolBroken), false},
+		{"the load tool broke after a stall", stalled(run.ToolBroken, false), true},
+		{"a stall", stalled(run.FaultNotSeen, false), true},
+		{"an HTTP load", overHTTP, true},
+		{"a stall under an HTTP load", stalled(run.FaultNotSeen, true), false},
+		{"too little was observed", cleanInconclusiveResult(run.TooLittle), true},
+		{"a stall of which too little was observed", stalled(run.TooLittle, false), false},
+	} {
+		got := Case{Load: builtinLoad, Expect: keyValueExpect}.OutcomeOf(tt.res, nil)
+		if want := (Outcome{Kept: tt.kept, Kind: findingKindOf(tt.res.Reason), At: atEnd}); got != want {
+			t.Errorf("%s: %+v, want %+v", tt.name, got, want)
+		}
+	}
+}
+
+func TestFailedRecoveryIsExcusedOnlyInAnUndisturbedRunThatBeganAPlan(t *testing.T) {
+	trial := run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
+	failure := storeFailureAtStage(run.AtReady)
+	both := []run.Event{trial, failure}
+	busy := cleanInconclusiveResult(run.HostBusy)
+	withProgress := func(verdict string, end int64) run.Result {
+		res := busy
+		res.Progress = run.Progress{Verdict: verdict, Start: 5, End: end}
+		return res
+	}
+	passed := withProgress("unknown", 6)
+	passed.Verdict = run.Pass
+	kept := Outcome{Kept: true, Kind: "host busy", At: atEnd}
+	checkOutcomeCases(t, []outcomeCase{
+		{"the store failed", busy, both, Outcome{Excused: true, Kind: "host busy", At: atEnd}},
+		{"the store failed before any plan", busy, []run.Event{failure}, Outcome{Kind: "host busy", At: atEnd}},
+		{"an interruption", cleanInconclusiveResult(run.WasInterrupted), both, Outcome{Kind: "interrupted", At: atEnd}},
+		{"a full disk", cleanInconclusiveResult(run.DiskFull), both, Outcome{Kind: "host disk full", At: atEnd}},
+		{"a file limit", cleanInconclusiveResult(run.FileLimit), both, Outcome{Kind: "host file limit", At: atEnd}},
+		{"a possible hang", withProgress("unknown", 6), both[:1], Outcome{Excused: true, Kind: "host busy", At: 5}},
+		{"unknown progress without a gap", withProgress("unknown", 5), both[:1], kept},
+		{"a gap that is no hang", withProgress("ok", 6), both[:1], kept},
+		{"a run that passed", passed, both[:1], kept},
+	})
+}
+
+func TestRunEndsEarlyAtTheFirstEventThatStopsItsPlans(t *testing.T) {
+	const killedWhy = "n2 ran out of memory under memory.pressure and was killed at 3s"
+	killed := outOfMemoryExit(3 * second)
+	pressure := run.Event{T: 2 * second, Type: run.FaultFired, Kind: "memory.pressure", Nodes: []string{"n2"}}
+	// The kill may be recorded before the fault that caused it.
+	killedThenNotBack := func(at int64) []run.Event {
+		return []run.Event{killed, pressure, {T: at, Type: run.NodesNotBack}}
+	}
+	ended := cleanInconclusiveResult(run.NodeEnded)
+	endedAt := func(at int64) Outcome {
+		return Outcome{Kept: true, Kind: "node ended", Why: killedWhy, At: at, EndedEarly: killedWhy}
+	}
+	checkOutcomeCases(t, []outcomeCase{
+		{"a kill before the nodes were missed", ended, killedThenNotBack(4 * second), endedAt(3 * second)},
+		{"a kill after the nodes were missed", ended, killedThenNotBack(second), endedAt(second)},
+		{
+			"a kill in a run with undecided checks",
+			run.Result{Verdict: run.Inconclusive},
+			killedThenNotBack(second),
+			Outcome{Why: killedWhy, At: second},
+		},
+	})
+}
+
+func TestRunHasNoOutcomeIfItsDisksWereEmptiedAfterTheLoadBegan(t *testing.T) {
+	c := Case{
+		Load: builtinLoad, Expect: keyValueExpect, Nodes: Numbered(1),
+		Faults: []Fault{{Kind: "process.restart", Params: "on: n1, data: lost"}},
+	}
+	lost := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
+	for exitedAt, want := range map[time.Duration]Outcome{
+		wipePause - 1: {Broken: Safety, Kind: "lost write", At: atEnd},
+		wipePause:     {Why: "the nodes' disks were emptied too late, after the load had begun"},
+	} {
+		events := []run.Event{{T: int64(exitedAt), Type: run.NodeExited, Node: "n1"}}
+		if got := c.OutcomeOf(lost, events); got != want {
+			t.Errorf("exit at %v: %+v, want %+v", exitedAt, got, want)
+		}
+	}
+}
+
+func TestEvidenceThatARunNeedsDependsOnItsLoad(t *testing.T) {
+	checks := func(verdicts ...run.Verdict) (res run.Result) {
+		for _, v := range verdicts {
+			res.Checks = append(res.Checks, run.Check{Verdict: v})
+		}
+		return res
+	}
+	served := func(ok int64, reason run.Reason) run.Result {
+		return run.Result{Reason: reason, Phases: []run.Phase{{}, {Ops: map[string]run.Ops{"all": {OK: ok}}}}}
+	}
+	keyed := Case{Load: plan.Source{Keyed: true}}
+	expecting := func(e string) Case { return Case{Load: keyed.Load, Expect: []string{e}} }
+	for _, tt := range []struct {
+		name string
+		c    Case
+		res  run.Result
+		want bool
+	}{
+		{"a workload's check passes", keyed, checks(run.Pass), true},
+		{"one check passes and the next is skipped", keyed, checks(run.Pass, run.NotChecked), true},
+		{"one check passes and the next is undecided", keyed, checks(run.Pass, run.Inconclusive), false},
+		{"all checks are skipped", keyed, checks(run.NotChecked), false},
+		{"requests were served, but no check ran", keyed, served(1, run.Held), false},
+		{"linearizability is expected and holds", expecting(Linearizable), cleanResult, true},
+		{"linearizability is expected, but only a check passes", expecting(Linearizable), checks(run.Pass), false},
+		{"durability is expected, but only a check passes", expecting(Durable), checks(run.Pass), false},
+		{"a load without keys is served", Case{}, served(1, run.Held), true},
+		{"a load without keys is never served", Case{}, served(0, run.Held), false},
+		{"the run is interrupted", Case{}, served(1, run.WasInterrupted), false},
+		{"the setup fails", Case{}, served(1, run.SetupFailed), false},
+		{"the host's disk is full", Case{}, served(1, run.DiskFull), false},
+		{"the host's file limit is reached", Case{}, served(1, run.FileLimit), false},
+		{"the host's policy denies an access", Case{}, served(1, run.HostPolicy), false},
+		{"a request keeps failing", Case{}, served(1, run.RequestFailing), false},
+	} {
+		if got := tt.c.checksPassed(tt.res); got != tt.want {
+			t.Errorf("%s: passed = %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestOnlyAnOOMKillNearMemoryPressureOnItsNodeIsBlamedOnTheFault(t *testing.T) {
+	const at = 20 * second
+	const planLength = int64(maxFaultLength + MinRecover + nodeCheckTime)
+	killed := outOfMemoryExit(at)
+	malformed := run.Event{T: at, Type: run.NodeExited, Node: "n2", Data: map[string]any{"expected": "maybe"}}
+	fault := func(event run.EventType, kind string, t int64) run.Event {
+		return run.Event{T: t, Type: event, Kind: kind, Nodes: []string{"n1", "n2"}}
+	}
+	pressure := func(t int64) run.Event { return fault(run.FaultFired, "memory.pressure", t) }
+	for _, tt := range []struct {
+		name   string
+		events []run.Event
+		want   int
+	}{
+		{"no exit", []run.Event{pressure(at)}, -1},
+		{"a kill within the plan", []run.Event{pressure(at - planLength + 1), killed}, 1},
+		{"a kill after the plan", []run.Event{pressure(at - planLength), killed}, -1},
+		{"a kill just before the fault is recorded", []run.Event{killed, pressure(at + second)}, 0},
+		{"a kill a whole plan before the fault", []run.Event{killed, pressure(at + planLength)}, -1},
+		{"a kill after a planned exit", []run.Event{exitEvent(1, true), pressure(at), killed}, 2},
+		{"a kill after an unreadable exit", []run.Event{malformed, pressure(at), killed}, 2},
+		{"a kill after a crash", []run.Event{exitEvent(1, false), pressure(at), killed}, -1},
+		{"a crash under pressure", []run.Event{pressure(at), exitEvent(at, false)}, -1},
+		{"a kill under another fault", []run.Event{fault(run.FaultFired, "disk.hang", at), killed}, -1},
+		{"a fault that failed", []run.Event{fault(run.FaultFailed, "memory.pressure", at), killed}, -1},
+	} {
+		if got := findMemoryPressureKill(tt.events); got != tt.want {
+			t.Errorf("%s: index = %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestExitIsPermanentIfTheNodeHadTimeButNeverBecameReady(t *testing.T) {
+	const quiet = 7 * time.Second
+	const deadline = 10*second + int64(maxFaultLength+quiet)
+	exit := exitEvent(10*second, true)
+	event := func(typ run.EventType, node string) run.Event {
+		return run.Event{T: deadline + 1, Type: typ, Node: node}
+	}
+	end := event(run.RunEnded, "")
+	removed := run.Event{Type: run.MemberChanged, Node: "n2", Kind: run.MemberRemoved}
+	for _, tt := range []struct {
+		name   string
+		events []run.Event
+		want   int
+	}{
+		{"the node stays down", []run.Event{exit, end}, 0},
+		{"the run ends too soon", []run.Event{exit, {T: deadline, Type: run.RunEnded}}, -1},
+		{"the run has no end", []run.Event{exit, event(run.Note, "")}, -1},
+		{"the node becomes ready", []run.Event{exit, event(run.NodeReady, "n2"), end}, -1},
+		{"the node only starts", []run.Event{exit, event(run.NodeStarted, "n2"), end}, 0},
+		{"another node becomes ready", []run.Event{exit, event(run.NodeReady, "n1"), end}, 0},
+		{"the node was ready only before", []run.Event{{T: 1, Type: run.NodeReady, Node: "n2"}, exit, end}, 1},
+		{"the node left the cluster", []run.Event{removed, exit, end}, -1},
+		{"an exit before the load", []run.Event{exitEvent(0, true), end}, -1},
+		{"an exit at the beginning of the load", []run.Event{exitEvent(1, true), end}, 0},
+		{"no exit", []run.Event{{T: 1, Type: run.NodeStarted, Node: "n2"}, end}, -1},
+	} {
+		if got := findPermanentExit(tt.events, quiet); got != tt.want {
+			t.Errorf("%s: index = %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestStallIsTimedByTheLastNodeStartOfItsPlan(t *testing.T) {
+	stall := run.Progress{Start: 10 * second, End: 30 * second}
+	limit := stall.Start + int64(MinRecover)
+	start := func(t int64) run.Event { return run.Event{T: t, Type: run.NodeStarted} }
+	trial := func(t int64) run.Event { return run.Event{T: t, Type: run.TrialStarted} }
+	for _, tt := range []struct {
+		name   string
+		events []run.Event
+		want   int64
+	}{
+		{"a start before the stall", []run.Event{start(second)}, stall.Start},
+		{"another event in the stall", []run.Event{exitEvent(20*second, true)}, stall.Start},
+		{"two starts in the stall", []run.Event{start(11 * second), start(stall.End)}, stall.End},
+		{"a start after the stall", []run.Event{start(stall.End + 1)}, stall.Start},
+		{"a start in a plan that begins with the stall", []run.Event{trial(limit), start(20 * second)}, 20 * second},
+		{"a start in a later plan", []run.Event{trial(limit + 1), start(20 * second)}, stall.Start},
+	} {
+		if got := lastNodeStartTime(tt.events, stall); got != tt.want {
+			t.Errorf("%s: time = %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
