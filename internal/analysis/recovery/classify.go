@@ -340,7 +340,7 @@ func (c *classifier) classifySustainedFailure(down binWindow, state string) {
 		spare = assumedHeadroom * now.sent
 	}
 	if need := abandoned / max(spare, 1e-9) * 1e9; now.timedOut > now.returned/2 && need > float64(down.length()) {
-		c.result.Abandoned = int64(math.Ceil(abandoned))
+		c.result.Abandoned = int64(math.Round(abandoned))
 		c.setClass(run.RecoveryUnknown, "%s; the store may still be working on %.0f requests that timed out: "+
 			"lengthen timeline.recovery to %s", state, abandoned,
 			quantity.Time(down.start()-c.Start+int64(min(1.1*need, float64(24*time.Hour)))))

@@ -461,6 +461,12 @@ func TestFailureIsMetastableOnlyIfItOutlastsTheAbandonedRequests(t *testing.T) {
 			want:     undecided(490, 1, 3510, "38.6s"),
 		},
 		{
+			name:     "the count is exact although the rate over 3 s is not",
+			trigger:  seconds(2, silent),
+			observed: seconds(8, silent),
+			want:     undecided(0, 1, 3000, "33s"),
+		},
+		{
 			name:     "the degradation begins after 4 healthy seconds",
 			trigger:  stall,
 			observed: slices.Concat(seconds(4, healthyBin), seconds(8, silent)),
