@@ -1,0 +1,38 @@
+package anomaly
+
+import (
+	"testing"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/history/payload"
+)
+
+func TestRequestProvesAStallOnlyIfSentLateEnoughByAWorkingClient(t *testing.T) {
+	const since = time.Second
+	for _, tt := range []struct {
+		name      string
+		sentAfter time.Duration
+		err       string
+		want      bool
+	}{
+		{"just before the threshold", payload.StallAfter - 1, "", false},
+		{"exactly at the threshold", payload.StallAfter, "", true},
+		{"error of the store", payload.StallAfter, "no quorum", true},
+		{"failure of the client", payload.StallAfter, string(history.ClientExited), false},
+	} {
+		w := WaitOf(&history.Op{Call: int64(since + tt.sentAfter), Return: int64(time.Hour), Error: tt.err})
+		if got := w.Stalled(int64(since)); got != tt.want {
+			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestWaitLengthIsRoundedAndNeverNegative(t *testing.T) {
+	w := WaitOf(&history.Op{Return: int64(2260 * time.Millisecond)})
+	for since, want := range map[time.Duration]time.Duration{time.Second: 1300 * time.Millisecond, time.Minute: 0} {
+		if got := w.Length(int64(since)); got != want {
+			t.Errorf("since %v: got %v, want %v", since, got, want)
+		}
+	}
+}
