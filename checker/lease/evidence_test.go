@@ -131,7 +131,8 @@ func TestFindingsSummarizeTheEvidenceOrNameWhatIsMissing(t *testing.T) {
 			s.acquire(0, "a", 5)
 			s.acquireWithReply(0, "b", Acquisition{Acquired: true}).Key = "k1"
 		}, []string{
-			"exclusive not_checked: nothing observed: no lease was inspected, renewed or contested while it had to hold",
+			"exclusive not_checked: nothing observed: " +
+				"no lease was inspected, renewed or contested while it had to hold",
 			noExpiry,
 			"fenced not_checked: nothing observed: no lock was granted twice",
 			"available ok: 2 acquires of a free lock granted",

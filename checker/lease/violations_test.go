@@ -419,6 +419,7 @@ func TestFencingTokenMustExceedThoseOfAllEarlierGrants(t *testing.T) {
 			"6.001s n1: acquire of c granted for 2s with token 0",
 		}},
 		{"rising tokens are recorded out of order", nil, func(s *leaseHistory) {
+			s.acquire(9000, "d", 8)
 			s.acquire(6000, "c", 7)
 			s.acquire(3000, "b", 6)
 		}, nil},

@@ -343,6 +343,7 @@ func TestFinalReadWithoutAMarkerMustHaveTheMessagesThatItPassed(t *testing.T) {
 		{"read starts again and then has the message", func(s *streamHistory) {
 			s.publish(10, 1, history.OK, 0)
 			s.publish(20, 2, history.OK, 1)
+			s.finalBatch(90, 0)
 			s.finalBatch(92, 0, 1, 2)
 			s.finalBatch(94, 0, 0, 1, 1, 2)
 		}, nil},
@@ -416,7 +417,8 @@ func TestMalformedStreamHistoryIsUndecidedAndNamesItsFirstProblem(t *testing.T) 
 }
 
 func TestStreamFindingsSummarizeTheEvidenceOrNameWhatIsMissing(t *testing.T) {
-	const noConsumer = "delivered not_checked: nothing observed: no consumer followed its stream to a marker after the load"
+	const noConsumer = "delivered not_checked: nothing observed: " +
+		"no consumer followed its stream to a marker after the load"
 	twoDeliveries := func(complete string) []string {
 		return []string{
 			complete,
