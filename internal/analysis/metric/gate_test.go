@@ -48,3 +48,39 @@ func TestParseGateKeepsSignAndMagnitudeOfLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestGateAcceptsAnAbsoluteDifferenceInTheUnitOfTheQuery(t *testing.T) {
+	for _, tt := range []struct {
+		query, cmp, limit, amount string
+		want                      float64
+	}{
+		{"max(lag)", "<", "+2", "+2", 2},
+		{"leader_changes", ">", "- 1", "-1", -1},
+		{"rate(io.write_bytes)", "<", "+1KiB/s", "+1KiB/s", 1024},
+		{"p50", "<", "+1000000%", "", 1e6},
+		{"p50", ">", "-99.5 %", "", -99.5},
+	} {
+		want := Gate{mustParse(t, tt.query), tt.cmp, tt.want, tt.amount}
+		if got, err := ParseGate(tt.query + tt.cmp + tt.limit); err != nil || got != want {
+			t.Errorf("%#v, %v; want %#v", got, err, want)
+		}
+	}
+	if got := (Gate{Query: mustParse(t, "p50")}).String(); got != "p50" {
+		t.Errorf("a gate without a limit is printed as %q", got)
+	}
+}
+
+func TestInvalidGateLimitIsReportedWithAnExampleInTheUnitOfTheQuery(t *testing.T) {
+	const expected = "; expected a change from a to b, as in +10% or "
+	checkSyntaxErrors(t, ParseGate, []syntaxCase{
+		{"p50 < ", "$", "the gate is incomplete" + expected + "+5ms", ""},
+		{"p50 < +", "+", `unexpected "+"` + expected + "+5ms", ""},
+		{"p50 < +5 Parsecs ", "+5 Parsecs", `unexpected "+5 Parsecs"` + expected + "+5ms", ""},
+		{"p50 < +x%", "+x%", `unexpected "+x%"` + expected + "+5ms", ""},
+		{"p50 < +1000001%", "+1000001%", `unexpected "+1000001%"` + expected + "+5ms", ""},
+		{"max(lag) < +-1", "+-1", `unexpected "+-1"` + expected + "+1", ""},
+		{"max(hit_ratio) < +1", "+1", `unexpected "+1"` + expected + "-5%", ""},
+		{"throughput > -1", "-1", `unexpected "-1"` + expected + "-50/s", ""},
+		{"rate(io.write_bytes) < +1", "+1", `unexpected "+1"` + expected + "+1MiB/s", ""},
+	})
+}

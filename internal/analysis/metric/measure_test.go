@@ -1,0 +1,453 @@
+package metric
+
+import (
+	"iter"
+	"math"
+	"slices"
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// verifiedFault returns a fault that took effect and was healed.
+func verifiedFault(id, kind string, start, end int64) Fault {
+	return Fault{Fired: true, Fault: run.Fault{
+		ID: id, Kind: kind, Bit: run.BitYes, Healed: run.HealedYes, Start: start, End: end,
+	}}
+}
+
+// latenciesOf returns a function for [Source.Latencies] that yields the same values for any operations and spans.
+func latenciesOf(values ...int64) func(Ops, bool, []Span) iter.Seq[int64] {
+	return func(Ops, bool, []Span) iter.Seq[int64] { return slices.Values(values) }
+}
+
+func countsOf(c Counts) func(Ops, []Span) Counts { return func(Ops, []Span) Counts { return c } }
+
+// newRunWithOneFault returns a run of 10 s with the fault f1 from 3 s to 5 s. In any period, 100 operations are due.
+func newRunWithOneFault() Source {
+	return Source{
+		Load: plan.Load{}.Source(),
+		Phases: []run.Phase{
+			{Name: "warmup", End: 1e9},
+			{Name: "baseline", Start: 1e9, End: 3e9},
+			{Name: "fault", Start: 3e9, End: 5e9},
+			{Name: "recovery", Start: 5e9, End: 10e9},
+		},
+		Faults:    []Fault{verifiedFault("f1", "disk.delay", 3e9, 5e9)},
+		Latencies: latenciesOf(1e6, 2e6, 6e6),
+		Count: func(ops Ops, _ []Span) Counts {
+			if ops.Kind == string(history.Redelivery) {
+				return Counts{OK: 9 + int64(len(ops.Shard))}
+			}
+			return Counts{OK: 85, Fail: 3, Unknown: 5, Aborts: 7, Late: 2, Queued: 4}
+		},
+		Completed:     func(Ops, []Span) int64 { return 85 },
+		LeaderChanges: func(shard string, _ []Span) int { return 2 - len(shard) },
+	}
+}
+
+func mustParse(t *testing.T, text string) Query {
+	t.Helper()
+	q, err := Parse(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return q
+}
+
+func tooLittle(problem string) Measurement {
+	return Measurement{Reason: run.TooLittle, Problem: problem}
+}
+
+func tooFew(n int64, problem string) Measurement {
+	return Measurement{Reason: run.TooLittle, Problem: problem, N: n, TooFew: true}
+}
+
+// A measureCase is a query on the run of [newRunWithOneFault], optionally after a change to that run.
+type measureCase struct {
+	name, query string
+	policy      Policy
+	change      func(*Source)
+	want        Measurement
+}
+
+func checkMeasurements(t *testing.T, cases []measureCase) {
+	t.Helper()
+	for _, tt := range cases {
+		src := newRunWithOneFault()
+		if tt.change != nil {
+			tt.change(&src)
+		}
+		if got := mustParse(t, tt.query).Measure(src, tt.policy); got != tt.want {
+			t.Errorf("%s (%s):\n got %+v\nwant %+v", tt.query, tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestEachOutcomeStatisticCountsItsOwnOperations(t *testing.T) {
+	const ofAll = " of 100 operations during faults"
+	count := func(v float64, text string) Measurement { return Measurement{Value: v, N: 100, Text: text} }
+	noOperations := func(s *Source) { s.Count = countsOf(Counts{}) }
+	checkMeasurements(t, []measureCase{
+		{query: "unknown", want: count(5, "5 unknown outcomes"+ofAll)},
+		{query: "fails", want: count(3, "3 fails"+ofAll)},
+		{query: "aborts", want: count(7, "7 aborts"+ofAll)},
+		{query: "redeliveries", want: count(9, "9 repeated messages"+ofAll)},
+		{
+			query: "redeliveries of shard 1",
+			want:  count(10, "10 repeated messages of 100 operations of shard 1 during faults"),
+		},
+		{
+			name: "fails, unknown outcomes and late replies", query: "errors",
+			want: Measurement{
+				Value: 10, N: 100, Queued: 4, Text: "10 errors" + ofAll + " (2 answered after the timeout)",
+			},
+		},
+		{
+			name: "one late reply", query: "errors",
+			change: func(s *Source) { s.Count = countsOf(Counts{OK: 100, Late: 1}) },
+			want:   count(1, "1 error"+ofAll+" (1 answered after the timeout)"),
+		},
+		{
+			name: "no late reply", query: "errors",
+			change: func(s *Source) { s.Count = countsOf(Counts{OK: 100}) }, want: count(0, "0 errors"+ofAll),
+		},
+		{
+			name: "just enough operations", query: "fails", policy: Policy{Outcomes: 100},
+			want: count(3, "3 fails"+ofAll),
+		},
+		{
+			name: "one operation too few", query: "fails(put) of shard 1", policy: Policy{Outcomes: 101},
+			want: tooFew(100, "only 100 put operations of shard 1 during faults; fails needs 101"),
+		},
+		{
+			name: "no operations", query: "errors", change: noOperations,
+			want: tooLittle("no operation was due during faults"),
+		},
+		{
+			name: "no operations", query: "errors(get) of shard 0", change: noOperations,
+			want: tooLittle("no get operation of shard 0 was due during faults"),
+		},
+		{query: "leader_changes in run", want: Measurement{Value: 2, Text: "2 leader changes in run"}},
+		{
+			query: "leader_changes of shard 1",
+			want:  Measurement{Value: 1, Text: "1 leader change of shard 1 during faults"},
+		},
+	})
+}
+
+func TestThroughputDividesSuccessesByTheMeasurableTime(t *testing.T) {
+	usual := Measurement{Value: 42.5, N: 85, Text: "42.5/s during faults (n=85)"}
+	length := func(ns int64) func(*Source) {
+		return func(s *Source) { s.Length = func([]Span) int64 { return ns } }
+	}
+	checkMeasurements(t, []measureCase{
+		{name: "the whole period counts", query: "throughput", want: usual},
+		{
+			name: "half a second counts", query: "throughput", change: length(5e8),
+			want: Measurement{Value: 170, N: 85, Text: "170/s during faults (n=85)"},
+		},
+		{
+			name: "no time counts", query: "throughput", change: length(0),
+			want: tooLittle("no measurable time during faults"),
+		},
+		{name: "just enough were due", query: "throughput", policy: Policy{Due: 100}, want: usual},
+		{
+			name: "too few were due", query: "throughput", policy: Policy{Due: 101},
+			want: tooLittle("only 100 operations due during faults"),
+		},
+		{
+			name: "none were due", query: "throughput", policy: Policy{Due: 1},
+			change: func(s *Source) { s.Count = countsOf(Counts{}) },
+			want:   tooLittle("only 0 operations due during faults"),
+		},
+		{
+			name: "a load tool has no schedule", query: "throughput", policy: Policy{Due: 101},
+			change: func(s *Source) { s.Load.Adjustable = false }, want: usual,
+		},
+		{name: "no minimum, so no count", query: "throughput", change: func(s *Source) { s.Count = nil }, want: usual},
+	})
+}
+
+func TestQueryOnUnverifiedFaultHasNoValueUnlessThePolicyExemptsTheWholeRun(t *testing.T) {
+	noEffect := func(s *Source) { s.Faults[0].Bit = run.BitNo }
+	unproven := Measurement{Reason: run.FaultNotSeen, Problem: "f1 disk.delay had no verified effect"}
+	exempt := Policy{UnverifiedRun: true}
+	checkMeasurements(t, []measureCase{
+		{name: "not exempt", query: "max in run", change: noEffect, want: unproven},
+		{name: "another period", query: "max", policy: exempt, change: noEffect, want: unproven},
+		{
+			name: "exempt", query: "max in run", policy: exempt, change: noEffect,
+			want: Measurement{Value: 6e6, N: 3, Text: "6ms in run (n=3)"},
+		},
+	})
+}
+
+func TestSummariesOfALoadToolGiveOnlyMeansAndCountsOverLongPeriods(t *testing.T) {
+	summaries := func(interval int64) func(*Source) {
+		return func(s *Source) {
+			s.Load.PerRequest = false
+			s.Interval = interval
+			s.Faults[0].End = 49e8 // f1 lasts 1.9 s
+		}
+	}
+	unknown := func(problem string) Measurement { return Measurement{Reason: run.NoPercentiles, Problem: problem} }
+	tooSeldom := unknown("the load tool prints a summary every 1s, too seldom for the 1.9s during f1")
+	checkMeasurements(t, []measureCase{
+		{
+			query: "p99", change: summaries(1e9),
+			want: unknown("p99 is unknown: the load tool prints only the mean latency of each interval"),
+		},
+		{
+			name: "1.9 intervals", query: "mean during f1", change: summaries(1e9),
+			want: Measurement{Value: 3e6, N: 3, Text: "3ms during f1 (n=3)"},
+		},
+		{name: "under 1.9 intervals", query: "mean during f1", change: summaries(1e9 + 1), want: tooSeldom},
+		{name: "under 1.9 intervals", query: "errors during f1", change: summaries(1e9 + 1), want: tooSeldom},
+		{
+			name: "events do not come from summaries", query: "leader_changes during f1", change: summaries(5e9),
+			want: Measurement{Value: 2, Text: "2 leader changes during f1"},
+		},
+		{
+			name: "a missing period is reported first", query: "p99 in warmup",
+			change: func(s *Source) {
+				s.Load.PerRequest = false
+				s.Phases = s.Phases[1:]
+			},
+			want: tooLittle("the run has no such period (in warmup)"),
+		},
+	})
+}
+
+func TestLatencyStatisticsUseTheSourceAndRoundingThatApply(t *testing.T) {
+	latencies := func(values ...int64) func(*Source) {
+		return func(s *Source) { s.Latencies = latenciesOf(values...) }
+	}
+	means := func(s *Source) { s.Means = latenciesOf(8e6) }
+	value := func(v float64, n int64, text string) Measurement { return Measurement{Value: v, N: n, Text: text} }
+	checkMeasurements(t, []measureCase{
+		{query: "p50", want: value(2e6, 3, "2ms during faults (n=3)")},
+		{name: "exact", query: "p50", policy: Policy{Exact: true}, want: value(2e6, 3, "2ms during faults (n=3)")},
+		{name: "rounded", query: "mean", change: latencies(1, 2), want: value(2, 2, "2ns during faults (n=2)")},
+		{
+			name: "exact", query: "mean", policy: Policy{Exact: true}, change: latencies(1, 2),
+			want: value(1.5, 2, "1ns during faults (n=2)"),
+		},
+		{name: "from summaries", query: "mean", change: means, want: value(8e6, 1, "8ms during faults (n=1)")},
+		{
+			name: "not from summaries", query: "trimmed_mean", change: means,
+			want: value(15e5, 3, "1.5ms during faults (n=3)"),
+		},
+		{
+			name: "one operation", query: "trimmed_mean", change: latencies(7),
+			want: value(7, 1, "7ns during faults (n=1)"),
+		},
+		{
+			name: "no operation", query: "trimmed_mean", change: latencies(),
+			want: tooFew(0, "only 0 operations during faults; trimmed_mean needs 1"),
+		},
+		{
+			name: "an operation was never sent", query: "mean", change: latencies(1, math.MaxInt64, 1),
+			want: value(math.MaxInt64, 3, "9223372037s during faults (n=3)"),
+		},
+		{query: "p75", policy: Policy{Tail: 2}, want: tooFew(3, "only 3 operations during faults; p75 needs 8")},
+		{query: "p25", policy: Policy{Tail: 2}, want: tooFew(3, "only 3 operations during faults; p25 needs 8")},
+		{
+			name: "the larger minimum applies", query: "p50", policy: Policy{Tail: 1, Latencies: 4},
+			want: tooFew(3, "only 3 operations during faults; p50 needs 4"),
+		},
+		{query: "max", policy: Policy{Tail: 9, Latencies: 3}, want: value(6e6, 3, "6ms during faults (n=3)")},
+	})
+}
+
+func TestExactQuantileOfManyLatenciesIsNotEstimated(t *testing.T) {
+	// A histogram keeps three digits of these values.
+	latencies := slices.Values(append(slices.Repeat([]int64{1_234_567}, 5000), 9e6))
+	if v, n := quantile(latencies, 0.5, true); v != 1_234_567 || n != 5001 {
+		t.Errorf("exact median %v of %d, want 1234567 of 5001", v, n)
+	}
+	if v, n := quantile(latencies, 0.5, false); math.Abs(v/1_234_567-1) > 0.001 || n != 5001 {
+		t.Errorf("estimated median %v of %d, want about 1234567 of 5001", v, n)
+	}
+}
+
+func TestTimeToRecoverIsTheLongestRecoveryOfTheNamedFaults(t *testing.T) {
+	// recoveries gives the run one fault for each recovery time. All are healed 5 s before the run ends.
+	recoveries := func(shown int64, times ...int64) func(*Source) {
+		return func(s *Source) {
+			s.RecoveryShown = shown
+			s.Faults = nil
+			for i, ns := range times {
+				f := verifiedFault([]string{"f1", "f2", "f3"}[i], "disk.delay", 3e9, 5e9)
+				f.Recovery = ns
+				s.Faults = append(s.Faults, f)
+			}
+		}
+	}
+	const query = "time_to_recover(disk.delay)"
+	const notYet = " had not recovered when the run ended 5s after the heal"
+	checkMeasurements(t, []measureCase{
+		{
+			name: "at once", query: query,
+			want: Measurement{N: 1, Text: "f1: back to baseline immediately after the heal"},
+		},
+		{
+			name: "the second is slowest", query: query, change: recoveries(0, 1e9, 3e9, 2e9),
+			want: Measurement{Value: 3e9, N: 3, Text: "f2: back to baseline 3s after the heal"},
+		},
+		{
+			name: "the second never recovers", query: query, change: recoveries(2e9, 1e9, -1),
+			want: Measurement{Value: 3e9, Low: 3e9, AtLeast: true, N: 2, Text: "f2" + notYet},
+		},
+		{
+			name: "just enough time to confirm", query: query, change: recoveries(5e9, -1),
+			want: Measurement{AtLeast: true, N: 1, Text: "f1" + notYet},
+		},
+		{
+			name: "too little time to confirm", query: query, change: recoveries(6e9, -1),
+			want: Measurement{
+				AtLeast: true, Text: "f1" + notYet, Reason: run.TooLittle,
+				Problem: "the run ended 5s after the heal, and confirming a recovery takes 6s: " +
+					"lengthen timeline.recovery",
+			},
+		},
+		{
+			name: "healed after the last phase", query: query,
+			change: func(s *Source) {
+				s.Faults[0].End = 11e9
+				s.Faults[0].Recovery = -1
+			},
+			want: Measurement{AtLeast: true, N: 1, Text: "f1 had not recovered when the run ended 0s after the heal"},
+		},
+		{
+			name: "no baseline", query: query, change: func(s *Source) { s.Phases = s.Phases[2:] },
+			want: tooLittle("the run has no baseline to measure recovery against"),
+		},
+	})
+}
+
+func TestReadingOfASeriesIsScaledWithItsBounds(t *testing.T) {
+	reads := func(r Reading) func(*Source) {
+		r.N = 4
+		r.What = "samples"
+		return func(s *Source) { s.Series = func(Series, []Span) Reading { return r } }
+	}
+	const share, samples = "max(hit_ratio)", " during faults (4 samples)"
+	noData := func(why string) Measurement { return tooLittle("no data for max(hit_ratio) during faults: " + why) }
+	checkMeasurements(t, []measureCase{
+		{name: "no telemetry", query: share, want: tooLittle("the run's telemetry was not read")},
+		{
+			name: "exact", query: "max(memory)", change: reads(Reading{Value: 2048, Low: 2048, High: 2048, Of: "n2"}),
+			want: Measurement{Value: 2048, N: 4, Text: "2KiB on n2" + samples},
+		},
+		{
+			name: "estimated", query: share, change: reads(Reading{Value: 0.5, Low: 0.25, High: 0.75}),
+			want: Measurement{Value: 50, Low: 25, High: 75, N: 4, Text: "50 %" + samples},
+		},
+		{
+			name: "no upper bound", query: share, change: reads(Reading{Value: 0.5, Low: 0.25, High: math.Inf(1)}),
+			want: Measurement{Value: 50, Low: 25, AtLeast: true, N: 4, Text: "50 %" + samples},
+		},
+		{name: "no samples", query: share, change: reads(Reading{Problem: "no samples"}), want: noData("no samples")},
+		{name: "NaN", query: share, change: reads(Reading{Value: math.NaN()}), want: noData("its value is not finite")},
+		{
+			name: "infinite", query: share, change: reads(Reading{Value: math.Inf(1)}),
+			want: noData("its value is not finite"),
+		},
+		{
+			name: "no lower bound", query: share, change: reads(Reading{Low: math.Inf(-1)}),
+			want: noData("its value is not finite"),
+		},
+		{
+			name: "NaN with a reason", query: share, change: reads(Reading{Value: math.NaN(), Problem: "no samples"}),
+			want: noData("no samples"),
+		},
+	})
+}
+
+func TestTimeToCatchUpCountsFromTheFaultsThatEnded(t *testing.T) {
+	reads := func(r Reading) func(*Source) {
+		return func(s *Source) {
+			s.Faults = append(s.Faults, verifiedFault("f2", "process.kill", 4e9, 0))
+			s.Faults = append(s.Faults, verifiedFault("f3", "process.kill", 5e9, 0))
+			s.Series = func(Series, []Span) Reading { return Reading{} }
+			s.CatchUp = func(_ Series, faults []Fault) Reading {
+				r.N = int64(len(faults))
+				return r
+			}
+		}
+	}
+	const query = "time_to_catch_up(n3)"
+	checkMeasurements(t, []measureCase{
+		{
+			name: "caught up", query: query, change: reads(Reading{Value: 2e9, Low: 1e9, High: 2e9, Of: "n3"}),
+			want: Measurement{Value: 2e9, Low: 1e9, High: 2e9, N: 1, Text: "2s on n3"},
+		},
+		{
+			name: "still behind", query: query, change: reads(Reading{
+				Value: 5e9, Low: 5e9, High: math.Inf(1),
+				Of: "n3",
+			}),
+			want: Measurement{
+				Value: 5e9, Low: 5e9, AtLeast: true, N: 1,
+				Text: "unknown: n3 was still behind the leader 5s after the heal",
+			},
+		},
+		{
+			name: "no positions", query: query, change: reads(Reading{Problem: "no samples"}),
+			want: tooLittle("no samples"),
+		},
+	})
+}
+
+func TestBoundsOfAMeasurementContainTheTrueValue(t *testing.T) {
+	for m, want := range map[Measurement][2]float64{
+		{Value: 5}:                        {5, 5},
+		{Value: 5, Low: 4, High: 7}:       {4, 7},
+		{Value: 5, Low: 4, AtLeast: true}: {4, math.Inf(1)},
+		{AtLeast: true}:                   {0, math.Inf(1)},
+	} {
+		if low, high := m.Bounds(); [2]float64{low, high} != want {
+			t.Errorf("%+v: from %v to %v, want %v", m, low, high, want)
+		}
+	}
+}
+
+func TestShareConvertsCountsToPercent(t *testing.T) {
+	for m, want := range map[Measurement]Measurement{
+		{Value: 2, Queued: 1, N: 8}: {Value: 25, Queued: 12.5, N: 8},
+		{Value: 1, N: 1}:            {Value: 100, N: 1},
+		{}:                          {},
+	} {
+		if got := m.Share(); got != want {
+			t.Errorf("%+v: %+v, want %+v", m, got, want)
+		}
+	}
+}
+
+func TestShowFormatsAValueInItsUnit(t *testing.T) {
+	for _, tt := range []struct {
+		v          float64
+		unit, want string
+	}{
+		{15e5, "ns", "1.5ms"},
+		{math.Inf(1), "ns", "9223372037s"},
+		{1023, "bytes", "1023B"},
+		{1024, "bytes", "1KiB"},
+		{-3 << 20, "bytes_per_s", "-3MiB/s"},
+		{1 << 50, "bytes", "1024TiB"},
+		{12.34, "%", "12.3 %"},
+		{2, "x", "2x"},
+		{2000, "per_s", "2000/s"},
+		{7, "count", "7"},
+	} {
+		if got := Show(tt.v, tt.unit); got != tt.want {
+			t.Errorf("Show(%v, %q) = %q, want %q", tt.v, tt.unit, got, tt.want)
+		}
+	}
+	if got := (Metric{Name: LeaderChanges}).Operations(1); got != "1 operation" {
+		t.Errorf("one operation of no kind is shown as %q", got)
+	}
+}
